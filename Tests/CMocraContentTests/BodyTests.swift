@@ -70,7 +70,7 @@ private struct RandomArticle {
 }
 
 struct BodyTests {
-    @Test("an article whose parts have random names keeps all its text, in order")
+    @Test("main-content extraction keeps all of an article's text, whatever its class names")
     func namesInTheBodyLoseNoNumber() {
         for seed in UInt64(0)..<500 {
             let page = RandomArticle(seed: seed)
@@ -109,7 +109,7 @@ struct BodyTests {
         #expect(page.has(expected) && !page.has("Imprint"), "\(page.markdown)")
     }
 
-    @Test("a notice that two sections repeat is kept in both")
+    @Test("a notice that two sections of an article repeat is extracted in both")
     func aNoticeStaysInEachSection() {
         let notice = "<p>This crossing is new and may be withdrawn without notice.</p>"
         let sections =
@@ -117,7 +117,8 @@ struct BodyTests {
         #expect(SelectedPage(article(sections)).markdown.ranges(of: "withdrawn").count == 2)
     }
 
-    @Test func aManualKeepsItsReferenceTables() {
+    @Test("main-content extraction keeps the reference tables of an API manual")
+    func aManualKeepsItsReferenceTables() {
         let rows = (1...30).map { "<tr class='memitem:3ad\($0)'><td><a href=#\($0)>sail\($0)</a><td>()" }
         let page = SelectedPage(
             """
@@ -128,7 +129,8 @@ struct BodyTests {
         #expect(page.has("sail30") && page.has("Members") && page.has("knots") && !page.has("Files"))
     }
 
-    @Test func aProductKeepsItsPriceAndSpecifications() {
+    @Test("main-content extraction keeps a product page's price and specifications")
+    func aProductKeepsItsPriceAndSpecifications() {
         let page = SelectedPage(
             """
             <title>Oar</title><meta property=og:type content=product><main><div><h1>Oar</h1>
@@ -140,7 +142,7 @@ struct BodyTests {
         #expect(page.has("$49") && page.has("Ash") && !page.has("cart"), "\(page.markdown)")
     }
 
-    @Test("a page too large for the selection model falls back to its main element")
+    @Test("a page too large for the main-content classifier falls back to its <main> element")
     func aPageTooLargeForTheModelKeepsItsLandmark() {
         let rows = String(repeating: "<tr><td>1<td>2", count: 101_000)
         let page = SelectedPage(
@@ -165,26 +167,30 @@ struct BodyTests {
         ("<title>Boat - Paddles</title><article><h1>Paddles</h1><h2>Boat</h2>", "Paddles"),
         ("<title>Oars</title><main><h1>Oars<a href=#oars>#</a></h1>", "Oars"),
     ])
-    func thePagesOwnHeadingIsExtractedAsItsHeadline(start: String, expected: String) {
+    func headlineExtractionPicksThePageHeadingOverTheSiteName(start: String, expected: String) {
         #expect(SelectedPage(start + prose).metadata["headline"] == expected)
     }
 
-    @Test(arguments: [
-        ("es", "<div itemprop=author><span>por </span><a href=/p/1>Ann Lee</a></div>"),
-        ("fi", "<div class=byline><span>Kirjoittanut</span> <a rel=author href=/p/1>Ann Lee</a></div>"),
-        ("hu", "<div class=author><b>Szerző:</b> Ann Lee</div>"),
-        ("it", "<div class=author>di Ann Lee</div>"),
-        ("fr", "<div class=author>Écrit par Ann Lee</div>"),
-        ("de-AT", "<p>Von Ann Lee</p>"),
-        ("nl", "<p><span>Door</span> <b>Ann Lee</b></p>"),
-        ("ru", "<p>Автор: Ann Lee</p>"),
-    ])
+    @Test(
+        "author extraction strips a byline's prefix, such as 'Von' or 'por', in many languages",
+        arguments: [
+            ("es", "<div itemprop=author><span>por </span><a href=/p/1>Ann Lee</a></div>"),
+            ("fi", "<div class=byline><span>Kirjoittanut</span> <a rel=author href=/p/1>Ann Lee</a></div>"),
+            ("hu", "<div class=author><b>Szerző:</b> Ann Lee</div>"),
+            ("it", "<div class=author>di Ann Lee</div>"),
+            ("fr", "<div class=author>Écrit par Ann Lee</div>"),
+            ("de-AT", "<p>Von Ann Lee</p>"),
+            ("nl", "<p><span>Door</span> <b>Ann Lee</b></p>"),
+            ("ru", "<p>Автор: Ann Lee</p>"),
+        ])
     func aBylineLosesItsLabelInAnyLanguage(language: String, byline: String) {
         let page = SelectedPage("<html lang=\(language)><main><h1>The ferry</h1>\(byline)\(prose)")
         #expect(page.metadata["author"] == "Ann Lee")
     }
 
-    @Test(arguments: ["Di Stefano", "Per Olsson", "de Gaulle"])
+    @Test(
+        "an author's name that starts like a byline prefix, such as 'Di Stefano', is extracted whole",
+        arguments: ["Di Stefano", "Per Olsson", "de Gaulle"])
     func aNameThatBeginsLikeALabelStaysWhole(name: String) {
         let page = SelectedPage("<main><h1>The ferry</h1><div class=author>\(name)</div>\(prose)")
         #expect(page.metadata["author"] == name)

@@ -76,7 +76,8 @@ struct DocumentTests {
                 == "<table><tr><td>Boat<td>Seats<td>Fare<tr><td>Gull<td>10<td>4<tr><td>Tern<td><td>6</table>")
     }
 
-    @Test func aCellOfTwoLinesStaysInItsRow() {
+    @Test("PDF conversion keeps a two-line table cell in one row")
+    func aCellOfTwoLinesStaysInItsRow() {
         let table = page(
             block(x: 50, y: 50, "Gull"), block(x: 200, y: 50, "10"), block(x: 350, y: 50, "4"),
             block(x: 50, y: 64, "Arctic", "Tern"), block(x: 200, y: 70, "20"), block(x: 350, y: 70, "6"))
@@ -93,7 +94,7 @@ struct DocumentTests {
         #expect(Converted(paper).html == "<table><tr><td>Gull<td>10<tr><td>Tern<td>20</table><p>" + paragraph)
     }
 
-    @Test("PDF conversion reports the title and the empty pages")
+    @Test("PDF conversion reports the document's title and the number of pages without text")
     func theTitleAndEmptyPagesAreReported() {
         let pages = page(block(x: 50, y: 50, "Cover")) + page() + page()
         let document = Converted("<title>Fares</title>\n" + pages)

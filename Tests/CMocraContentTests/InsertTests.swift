@@ -34,7 +34,7 @@ private let portrait = "<a href=/ann><img src=/ann.jpg>Ann</a>"
 
 struct InsertTests {
     @Test(
-        "a button is removed from the content, and its list is kept",
+        "main-content extraction drops a button but keeps the list beside it",
         arguments: [
             "<div class=card>\(portrait)<button>Press</button><h2>You need</h2>\(list())</div>",
             "<div class=no-ads>\(portrait)<button>Press</button>\(list("<input type=checkbox> "))</div>",
@@ -51,7 +51,9 @@ struct InsertTests {
         }
     }
 
-    @Test(arguments: ["newsletter", "modal", "comment"])
+    @Test(
+        "main-content extraction drops an email sign-up form but keeps the text beside it",
+        arguments: ["newsletter", "modal", "comment"])
     func anEmailFormIsDroppedAndTheTextBesideItIsKept(name: String) {
         let form = "<form class=\(name)><label>Email</label><input type=email></form>"
         let page = page(end: "<div class=\(name)><p>Serves four.</p>\(form)</div>")
@@ -59,7 +61,8 @@ struct InsertTests {
         #expect(!page.has("Email"))
     }
 
-    @Test func shortParagraphsInAShareBoxAfterAnArticleAreKept() {
+    @Test("main-content extraction keeps short paragraphs in a box with class 'share' after an article")
+    func shortParagraphsInAShareBoxAfterAnArticleAreKept() {
         let paragraphs = lines.map { "<p>\($0)</p>" }.joined()
         let page = page(end: "<div class=share><h2>You need</h2>\(paragraphs)\(portrait)</div>")
         #expect(lines.allSatisfy(page.has), "\(page.markdown)")
@@ -71,7 +74,8 @@ struct InsertTests {
         #expect(page(top: top).markdown.hasPrefix("# Bread\n\nRye is back."))
     }
 
-    @Test func aRowOfShareLinksIsDroppedAndTheParagraphBesideItIsKept() {
+    @Test("main-content extraction drops a row of share links but keeps the paragraph beside it")
+    func aRowOfShareLinksIsDroppedAndTheParagraphBesideItIsKept() {
         let row = (1...9).map { "<a href=/\($0)>Network\($0)</a> " }.joined()
         let box = "<div class=share><p>Serves four.</p><div class=row>\(row)</div></div>"
         let page = page(top: "<h1>Bread</h1>\(box)")
@@ -79,7 +83,7 @@ struct InsertTests {
         #expect(!page.has("Network"))
     }
 
-    @Test("ingredients with pictures are not dropped as teasers")
+    @Test("main-content extraction does not mistake pictured ingredients for teaser links")
     func picturedIngredientsAreNoTeasers() {
         let tiles = lines.map { "<div class=t><a href=/i><img src=/i.jpg>\($0.prefix(7))</a></div>" }
         #expect(page(middle: "<h2>You need</h2><div>\(tiles.joined())</div>").has("9 g sea"))
@@ -94,17 +98,17 @@ struct InsertTests {
         "<form><label><input type=checkbox> Dropped name</label><button>Send</button></form>",
         "<button><span class=sr-only>Dropped: save this recipe to your own collection now</span></button>",
     ])
-    func aControlsLabelIsDroppedFromTheMainContent(control: String) {
+    func mainContentExtractionDropsTooltipsAndButtonLabels(control: String) {
         #expect(!page(top: "<h1>Bread</h1>\(control)").has("Dropped"))
     }
 
-    @Test("a verdict with a date and a button is not dropped as a comment")
+    @Test("main-content extraction does not mistake a review's dated verdict for a reader comment")
     func aVerdictWithADateAndAButtonIsNoComment() {
         let box = "<div class=review><h2 class=review>Verdict</h2>3 March 2026\(list())<button>Press</button>"
         #expect(page(top: "<h1>Bread</h1>\(box)</div>").has("400 g flour"))
     }
 
-    @Test("a form's options are not kept as a checklist")
+    @Test("main-content extraction drops the checkbox labels of a sign-up form")
     func theOptionsOfAFormAreNoChecklist() {
         let option = "<label><input type=checkbox>Send me offers</label>"
         let form = "<form><label>Name</label><input>\(option)\(option)<button>Go</button></form>"
@@ -122,7 +126,7 @@ struct DeclaredTextTests {
     private func sidebar(_ content: String) -> String { "<aside>\(portrait)\(content)</aside>" }
 
     @Test(
-        "sidebar text is kept only if JSON-LD declares it as content",
+        "main-content extraction keeps sidebar text only if JSON-LD declares it as content",
         arguments: [
             (#"{"articleBody": TEXT}"#, true),
             (#"{"@graph": [{"recipeInstructions": [{"itemListElement": [{"text": TEXT}]}]}]}"#, true),
@@ -141,7 +145,7 @@ struct DeclaredTextTests {
     }
 
     @Test(
-        "sidebar text is kept only if microdata declares it as content",
+        "main-content extraction keeps sidebar text only if microdata declares it as content",
         arguments: [
             ("<div itemprop=articleBody>", true), ("<div itemprop='suggestedAnswer acceptedAnswer'>", true),
             ("<div itemtype=https://schema.org/Product><div itemprop=description>", true),
@@ -155,7 +159,7 @@ struct DeclaredTextTests {
         #expect(page(after: sidebar("\(start)<p>\(Self.text)")).has("Brush the crust") == isKept)
     }
 
-    @Test("declared ingredients that the page repeats appear once")
+    @Test("recipe ingredients listed in JSON-LD are extracted once, even if the page repeats them")
     func shortLinesAreKeptOnce() {
         #expect(!page(after: sidebar(list())).has("flour"))
         for end in ["", list()] {
@@ -164,10 +168,12 @@ struct DeclaredTextTests {
         }
     }
 
-    @Test(arguments: [
-        ("<p>", #"{"recipeIngredient": ["2 eggs", "9 g salt", "9 g salt", "3 apples"]}"#),
-        ("<p itemprop=recipeIngredient>", "{}"),
-    ])
+    @Test(
+        "an ingredient that a recipe's structured data lists twice is extracted twice",
+        arguments: [
+            ("<p>", #"{"recipeIngredient": ["2 eggs", "9 g salt", "9 g salt", "3 apples"]}"#),
+            ("<p itemprop=recipeIngredient>", "{}"),
+        ])
     func anIngredientThatIsDeclaredTwiceIsKeptTwice(tag: String, json: String) {
         let lists = "<div>\(tag)2 eggs\(tag)9 g salt</div><div>\(tag)9 g salt\(tag)3 apples</div>"
         let page = page(after: sidebar(lists), linkedData: json)
@@ -175,7 +181,7 @@ struct DeclaredTextTests {
     }
 
     @Test(
-        "declared ingredients are kept when line breaks or buttons separate them",
+        "ingredients listed in JSON-LD are extracted even if <br> tags or buttons separate them",
         arguments: ["<br>", "<button>Press</button><li>"])
     func linesMatchBetweenBreaksAndButtons(separator: String) {
         let json = #"{"recipeIngredient": ["400 g flour", "9 g sea salt", "2 dl crème fraîche"]}"#
@@ -185,13 +191,13 @@ struct DeclaredTextTests {
         #expect(!page.has("Press"))
     }
 
-    @Test("a menu link is dropped even if its text matches a declared ingredient")
+    @Test("main-content extraction drops a menu link even if its text matches a JSON-LD ingredient")
     func aMenuEntryIsNoIngredient() {
         let menu = "<ul><li><a href=/s>Salt</a><li><a href=/c>Cakes</a></ul>"
         #expect(!page(after: sidebar(menu), linkedData: #"{"recipeIngredient": ["salt"]}"#).has("Salt"))
     }
 
-    @Test("a sidebar inside a declared articleBody is still dropped")
+    @Test("main-content extraction drops a sidebar even inside itemprop=articleBody")
     func aDeclaredBodyStillLosesItsInserts() {
         let body = "<div itemprop=articleBody>\(prose(30...32))\(sidebar("<p>Sale"))\(prose(33...35))</div>"
         #expect(!page(middle: body).has("Sale"))
@@ -199,13 +205,13 @@ struct DeclaredTextTests {
 }
 
 struct LeftOutTests {
-    @Test("the count of omitted text is the number of dropped letters and digits")
+    @Test("main-content extraction reports how many letters and digits it omitted")
     func theCountIsThatOfTheLostLettersAndDigits() {
         let rest = (10...39).map { "<div>Mill \($0) is shut</div>" }.joined()
         #expect(page(after: "<div>\(rest)</div>").leftOut == 30 * 12)
     }
 
-    @Test("an aside dropped from inside the main content counts as omitted text")
+    @Test("an aside that main-content extraction drops from an article counts as omitted text")
     func textThatIsDroppedInsideTheRegionCounts() {
         let notes = (10...39).map { "<div>Mill \($0) is shut</div>" }.joined()
         let page = page(top: "<h1>Bread</h1><aside>\(portrait)\(notes)</aside>")
@@ -213,7 +219,9 @@ struct LeftOutTests {
         #expect(page.leftOut == 30 * 12)
     }
 
-    @Test(arguments: [(3, 0), (15, 480)])
+    @Test(
+        "dropped teaser cards count as omitted text only if they fill much of the page",
+        arguments: [(3, 0), (15, 480)])
     func droppedTeasersCountAsOmittedTextOnlyIfTheyFillMuchOfThePage(count: Int, leftOut: Int) {
         let cards = (10..<10 + count).map { (number: Int) -> String in
             let link = "<a href=/\(number)>"
@@ -226,7 +234,8 @@ struct LeftOutTests {
         #expect(page.leftOut == leftOut)
     }
 
-    @Test func droppedReaderCommentsDoNotCountAsOmittedText() {
+    @Test("main-content extraction drops reader comments without counting them as omitted text")
+    func droppedReaderCommentsDoNotCountAsOmittedText() {
         let comments = (1...9).map {
             """
             <li class=comment><div class=author>\(portrait)</div><div>\($0) May 2024</div>

@@ -58,16 +58,18 @@ private func field(_ name: String, _ html: String) -> String? {
         #expect(SelectedPage(html).metadata == [:])
     }
 
-    @Test(arguments: [
-        (
-            "<title>Wall: a history - Example</title><h1>Example</h1><h1>Wall, a history</h1>",
-            "Wall, a history"
-        ),
-        ("<title>Example | The harbour wall</title>", "The harbour wall"),
-        ("<title>Tides - Docs</title><h1>Tides<a href=#t>¶</a></h1>", "Tides"),
-        ("<title>港口的新堤坝_新闻_示例网</title>", "港口的新堤坝"),
-        ("<h1>Only<br>a heading</h1>", "Only a heading"),
-    ])
+    @Test(
+        "the extracted headline omits the site's name",
+        arguments: [
+            (
+                "<title>Wall: a history - Example</title><h1>Example</h1><h1>Wall, a history</h1>",
+                "Wall, a history"
+            ),
+            ("<title>Example | The harbour wall</title>", "The harbour wall"),
+            ("<title>Tides - Docs</title><h1>Tides<a href=#t>¶</a></h1>", "Tides"),
+            ("<title>港口的新堤坝_新闻_示例网</title>", "港口的新堤坝"),
+            ("<h1>Only<br>a heading</h1>", "Only a heading"),
+        ])
     func theHeadlineLacksTheSiteName(_ html: String, _ headline: String) {
         #expect(field("headline", html) == headline)
     }
@@ -106,7 +108,8 @@ private func field(_ name: String, _ html: String) -> String? {
         #expect(field("published", "<meta name=date content='\(text)'>") == date)
     }
 
-    @Test func theLanguageDecidesAnAmbiguousDate() {
+    @Test("the page's language decides whether a date such as 04/05/2020 is day-first")
+    func theLanguageDecidesAnAmbiguousDate() {
         #expect(field("published", "<html lang=en-GB><h1>Tides</h1><p>04/05/2020</p>") == "2020-05-04")
     }
 

@@ -110,7 +110,9 @@ private struct RandomManual {
 }
 
 struct RegionTests {
-    @Test("a manual page with random markup keeps all of its body text", arguments: [false, true])
+    @Test(
+        "main-content extraction keeps all body text of a documentation page with random markup",
+        arguments: [false, true])
     func noSpellingOfABodyLosesText(hasControls: Bool) {
         for seed in UInt64(0)..<TestSize.pick(200, full: 1_000) {
             let manual = RandomManual(seed: seed, hasControls: hasControls)
@@ -122,7 +124,7 @@ struct RegionTests {
     }
 
     @Test(
-        "a footnote outside the main element is kept if the text refers to it",
+        "main-content extraction keeps a footnote outside <main> if the text refers to it",
         arguments: [
             ("<sup><a href=#n1>1</a></sup>", "<footer><ol><li id=n1><p>Not in May.</ol><p>Imprint</footer>"),
             ("<sup><a href=page#n1>1</a></sup>", "<footer><ol><li id=n1>Not in May.</ol><p>Imprint</footer>"),
@@ -171,19 +173,20 @@ struct RegionTests {
         "<aside class=sidebar><p>Cyclists board first, as <a href=/a>the plan</a> shows. Kept.</aside>",
         "<table><tr><th>a<th>b<tr><td>Fore<td>1<tr id=r2 style=display:none><td>Kept<td>2</table>",
     ])
-    func articleTextIsNotDroppedJustForAClassNameOrALink(part: String) {
+    func mainContentExtractionKeepsArticleTextThatResemblesBoilerplate(part: String) {
         let page = SelectedPage("<main><h1>The ferry</h1>\(prose)\(part)\(prose.uppercased())</main>")
         #expect(page.has("Kept"), "\(page.markdown)")
     }
 
-    @Test func aHiddenNoteInItsParagraphIsShown() {
+    @Test("a hidden inline footnote is extracted if the text links to it")
+    func aHiddenNoteInItsParagraphIsShown() {
         let note = "<p>It sails daily<sup><a href=#n1>1</a></sup> <span id=n1 hidden>Not in May</span>"
         let page = SelectedPage("<main><h1>The ferry</h1>\(note) <span hidden>Loading</span>\(prose)</main>")
         #expect(page.has("Not in May") && !page.has("Loading"), "\(page.markdown)")
     }
 
     @Test(
-        "an article's own footer is kept, and the site's footer is dropped",
+        "main-content extraction keeps an article's own footer and drops the site's footer",
         arguments: [
             "<footer><p>Kept fares include the tax.</footer>",
             "<footer><small>* Kept only in May</small></footer>",
@@ -205,7 +208,7 @@ struct RegionTests {
     }
 
     @Test(
-        "form fields, copyright lines and topic lists after an article are dropped",
+        "main-content extraction drops form fields, copyright lines and topic lists after an article",
         arguments: [
             "<form><label>Comment</label><textarea>Dropped</textarea><button>Send</button></form>",
             "<div><textarea readonly>https://example.org/Dropped</textarea></div>",
@@ -219,7 +222,7 @@ struct RegionTests {
         #expect(!page.has("Dropped"), "\(page.markdown)")
     }
 
-    @Test("a paragraph that two FAQ answers share is kept in both")
+    @Test("a paragraph that two FAQ answers share is extracted in both")
     func twoAnswersMayShareAStep() {
         let step = "<p>Show your ticket at the gate on the north quay."
         let answers = "<details><summary>On foot</summary>\(step)</details>"
@@ -228,7 +231,7 @@ struct RegionTests {
         #expect(page.markdown.split(separator: "\n").count { $0.hasPrefix("Show your") } == 2)
     }
 
-    @Test("changelog entries marked up like forum posts keep their dates and text")
+    @Test("main-content extraction keeps the dates and text of changelog entries that resemble forum posts")
     func aChangelogIsNoForum() {
         let entries = (1...3).map {
             """
@@ -241,7 +244,7 @@ struct RegionTests {
     }
 
     @Test(
-        "a section with code or a table next to the article is kept",
+        "main-content extraction keeps a section with code or a table next to the article",
         arguments: ["<pre>Kept</pre>", "<table><tr><th>Deck<th>Seats<tr><td>Kept<td>10</table>"])
     func aSectionWithDataStaysBesideTheArticle(data: String) {
         let article = "<article><h1>The ferry</h1>\(prose)\(prose.uppercased())</article>"
@@ -251,7 +254,7 @@ struct RegionTests {
         #expect(outside.has("Kept") || outside.isDoubtful)
     }
 
-    @Test("instructions with pictures and links are not dropped as teasers")
+    @Test("main-content extraction does not mistake illustrated instructions for teaser links")
     func stepsWithPicturesAreNoTeasers() {
         let steps = (1...3).map {
             "<div class=step><img src=/\($0).png><div>Open <a href=/\($0)>Settings</a> tab \($0)</div></div>"
@@ -260,14 +263,15 @@ struct RegionTests {
         #expect(page.has("tab 1") && page.has("tab 3"), "\(page.markdown)")
     }
 
-    @Test func theTextUnderAHeadingGroupIsKept() {
+    @Test("main-content extraction keeps the introduction under an <hgroup> outside <main>")
+    func theTextUnderAHeadingGroupIsKept() {
         let page = SelectedPage(
             "<title>Ferry</title><div><hgroup><h1>Ferry</h1><a href=/api.json>api.json</a></hgroup>"
                 + "<div><p>Books seats on board.</div></div><main><h2>Seats</h2><p>List all seats</main>")
         #expect(page.has("Books seats") && page.has("List all seats"), "\(page.markdown)")
     }
 
-    @Test("a selection that omits code or much text is flagged as doubtful")
+    @Test("main-content extraction flags its result as doubtful if it omits code or much text")
     func leavingOutCodeOrMuchTextIsDoubtful() {
         func page(_ rest: String) -> SelectedPage {
             SelectedPage("<main><h1>The ferry</h1>\(prose)</main>\(rest)")
@@ -282,7 +286,7 @@ struct RegionTests {
         #expect(page("<footer><textarea>sail()</textarea></footer>").isDoubtful)
     }
 
-    @Test("text that only the model omits makes a selection doubtful, even on a long page")
+    @Test("extracted content is flagged as doubtful if only the classifier omitted text from a long page")
     func aLongPageDoesNotExcuseTextThatOnlyTheModelLeftOut() {
         let body = (1...40).map { "<p>\(sentences[$0 % 3]) on day \($0)." }.joined()
         let rest = (1...30).map { "<div>Pier \($0) is shut</div>" }.joined()

@@ -38,7 +38,8 @@ private func expect(
 }
 
 @Suite struct SelectionTests {
-    @Test func anArticleLosesItsSharingLinksTeasersAndComments() {
+    @Test("main-content extraction drops an article's share links, related stories and comment form")
+    func anArticleLosesItsSharingLinksTeasersAndComments() {
         let teasers = (1...4).map { "<div class=card><h3><a href=/\($0)>Teaser number \($0)</a></h3></div>" }
         let content = """
             <main><article><h1>The harbour wall</h1><div class=entry-content>\(paragraphs(0..<3))
@@ -54,7 +55,8 @@ private func expect(
             drops: ["Facebook", "Teaser", "Related", "Your email"])
     }
 
-    @Test func aHeadlineBeforeTheMainLandmarkKeepsItsDescription() {
+    @Test("main-content extraction keeps the description beside a headline that precedes <main>")
+    func aHeadlineBeforeTheMainLandmarkKeepsItsDescription() {
         let html = """
             <header><p>Frame motto of the site, in a sentence.</p></header>
             <div><h1>Tides</h1><div><p>Predicts the water.</p></div></div>
@@ -64,7 +66,8 @@ private func expect(
         #expect(page.has("Predicts the water.") && page.has(tides[0]) && !page.has("Frame"))
     }
 
-    @Test func textThatABrowserFoundHiddenStaysHidden() {
+    @Test("text that a headless browser found hidden by CSS is left out of the main content")
+    func textThatABrowserFoundHiddenStaysHidden() {
         func page(_ value: String) -> SelectedPage {
             let hidden = "<div role=region hidden='\(value)'>\(paragraphs(2..<4))</div>"
             return SelectedPage(
@@ -74,14 +77,15 @@ private func expect(
         #expect(page("css").has(tides[4]) && !page("css").has(tides[2]))
     }
 
-    @Test("an element with the class no-footer is not dropped as a footer")
+    @Test("main-content extraction does not mistake an element with the class no-footer for a footer")
     func aClassThatDeniesAFooterMarksNone() {
         let table = "<table><tr><th>Day<th>High<tr><td>Monday<td>4.1</table>"
         let html = "<h1>Tides</h1><div class='list no-footer'>\(table)</div><div class=footer>Frame</div>"
         expect(html, keeps: ["Monday"])
     }
 
-    @Test func structuresInTheContentStayWhole() {
+    @Test("main-content extraction keeps an article's figures, tables, code and lists intact")
+    func structuresInTheContentStayWhole() {
         let content = """
             <article><h1>Tides</h1>\(paragraphs(0..<2))
             <figure><img src=/quay.jpg alt=Quay><figcaption>Photo: Ann Lee</figcaption></figure>
@@ -100,7 +104,8 @@ private func expect(
             ], drops: ["banner"])
     }
 
-    @Test func documentationKeepsNotesAndFootnotes() {
+    @Test("main-content extraction keeps the notes and footnotes of a documentation page")
+    func documentationKeepsNotesAndFootnotes() {
         let content = """
             <div class=document><div role=main><h1>Tide tables</h1>\(paragraphs(0..<3))
             <dl><dt>high(day)<dd><p>Returns metres.</dl>\(paragraphs(3..<5))
@@ -112,7 +117,8 @@ private func expect(
             keeps: tides + ["high(day)", "Returns metres.", "Module moon", "Measured at the quay."])
     }
 
-    @Test func aForumKeepsEveryPost() {
+    @Test("main-content extraction keeps every post of a forum thread")
+    func aForumKeepsEveryPost() {
         let posts = tides.enumerated().map { number, text in
             """
             <div class=post><div class=user-profile><a href=/u/\(number)>sailor\(number)</a>
@@ -125,7 +131,8 @@ private func expect(
         expect(site("When is low water?", content), keeps: tides, drops: ["Joined", "Report"])
     }
 
-    @Test func aProductKeepsItsDescriptionAndDetails() {
+    @Test("main-content extraction keeps a product's description and drops recommended products")
+    func aProductKeepsItsDescriptionAndDetails() {
         let others = (1...6).map {
             "<div class=product-card><a href=/p/\($0)>Other pan \($0)</a><div class=price>$2\($0)</div></div>"
         }
@@ -144,7 +151,8 @@ private func expect(
             drops: ["Add to cart", "Other pan"])
     }
 
-    @Test func aListingKeepsItsEntries() {
+    @Test("main-content extraction keeps the entries of a listing page and drops its pagination")
+    func aListingKeepsItsEntries() {
         let entries = tides.enumerated().map {
             "<article class=card><h2><a href=/\($0)>Harbour diary, part \($0)</a></h2><p>\($1)</p></article>"
         }
@@ -156,7 +164,7 @@ private func expect(
     }
 
     @Test(
-        "content in non-Latin scripts is selected without hints from the markup",
+        "main-content extraction finds text in non-Latin scripts without hints from the markup",
         arguments: [
             ["港口每天两次退潮，来不及离开的小船只好停在泥滩上，一直等到傍晚。", "村里的人不用看潮汐表，他们看一眼水道的颜色，就知道还有多少时间。"],
             ["港の水は一日に二度引き、帰りそびれた小舟は夕方まで泥の上で待つことになる。", "村の人は潮見表を使わない。水路の色を見れば、残りの時間が分かるからだ。"],
@@ -171,7 +179,7 @@ private func expect(
         expect("<div>\(menu)</div><div>\(body)</div><div>\(menu)</div>", keeps: texts)
     }
 
-    @Test("content duplicated for another screen size appears once")
+    @Test("text that a page duplicates for mobile screens is extracted once")
     func aCopyForOtherScreensAppearsOnce() {
         let copy = "<div class=mobile>\(paragraphs(0..<1))</div>"
         let page = SelectedPage(site("Tides", "<article><h1>Tides</h1>\(paragraphs(0..<5))\(copy)</article>"))
@@ -191,13 +199,15 @@ private func expect(
         #expect(SelectedPage(html).markdown == markdown)
     }
 
-    @Test func contentThatAScriptWouldShowIsRevealed() {
+    @Test("main-content extraction reveals an article that is hidden until a script runs")
+    func contentThatAScriptWouldShowIsRevealed() {
         let article = "<article><h1>Tides</h1>\(paragraphs(0..<5))<p hidden>Saved</p></article>"
         #expect(SelectedPage(site("Tides", "<div hidden>\(article)</div>")).revealed == 1)
         #expect(SelectedPage(site("Tides", article)).revealed == 0)
     }
 
-    @Test func anIndexKeepsItsLinks() {
+    @Test("main-content extraction keeps the links of an index page that has nothing else")
+    func anIndexKeepsItsLinks() {
         let links = (1...200).map { "<li><a href=/\($0)>Chapter \($0)</a>" }.joined()
         expect(site("Index", "<h1>Index</h1><ul>\(links)</ul>"), keeps: ["[Chapter 1]", "[Chapter 200]"])
     }
@@ -212,7 +222,8 @@ private func expect(
         #expect(SelectedPage(html).markdown == "")
     }
 
-    @Test func deepNestingDoesNotExhaustTheStack() {
+    @Test("main-content extraction handles 40,000 nested elements without a stack overflow")
+    func deepNestingDoesNotExhaustTheStack() {
         let html = String(repeating: "<div class=a><span>", count: 20_000) + paragraphs(0..<5)
         expect(html, keeps: tides)
     }

@@ -61,7 +61,7 @@ struct WriterTests {
     }
 
     @Test(
-        "links that a long base URL inflates are truncated at the output limit",
+        "converted content is truncated at its size limit when a long base URL inflates its links",
         arguments: [MOCRA_CONTENT_MARKDOWN, MOCRA_CONTENT_HTML])
     func aLongBaseURLReachesTheLimit(format: mocra_content_format) {
         let html = Array(String(repeating: "<p><a href=/>a</a>", count: 1000).utf8)
@@ -72,12 +72,13 @@ struct WriterTests {
         #expect((limit / 2...limit).contains(page.bytes.count))
     }
 
-    @Test func deeplyNestedQuotesAreFlattenedToSixteenLevelsInMarkdown() {
+    @Test("deeply nested blockquotes are flattened to sixteen levels in Markdown")
+    func deeplyNestedQuotesAreFlattenedToSixteenLevelsInMarkdown() {
         let page = WrittenPage(MOCRA_CONTENT_MARKDOWN, String(repeating: "<blockquote>", count: 10_000) + "a")
         #expect(page.text == String(repeating: "> ", count: 16) + "a")
     }
 
-    @Test("large table spans do not multiply the output's size")
+    @Test("huge colspan and rowspan values do not inflate a table's Markdown")
     func spansDoNotMultiplyTheOutput() {
         let html = "<table>" + String(repeating: "<tr><td colspan=200 rowspan=1000>a<td>b", count: 1000)
         let page = WrittenPage(MOCRA_CONTENT_MARKDOWN, html)

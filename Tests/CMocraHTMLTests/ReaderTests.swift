@@ -110,7 +110,10 @@ import Testing
     }
 
     /// Tries every offset: within a 16-byte block, across two blocks, and at the end.
-    @Test(arguments: ["charset", "CharSET"]) func theCharsetScanFindsItsKeywordAtAnyByteOffset(word: String) {
+    @Test(
+        "the scan for a charset declaration finds the word 'charset' at any byte offset",
+        arguments: ["charset", "CharSET"])
+    func theCharsetScanFindsItsKeywordAtAnyByteOffset(word: String) {
         for before in 0..<70 {
             for after in [0, 1, 9, 40] {
                 let text = String(repeating: "c", count: before) + word + String(repeating: "h", count: after)

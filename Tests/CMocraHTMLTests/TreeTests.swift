@@ -121,7 +121,7 @@ import Testing
     }
 
     @Test(
-        "a browser's DOM snapshot keeps nesting that HTML parsing would change",
+        "parsing a browser's serialized DOM keeps nesting that normal HTML parsing would repair",
         arguments: [
             ("<a>a<a>b</a>c</a>", "a('a' a('b') 'c')"), ("<p><div>a</div></p>", "p(div('a'))"),
             ("<table><div>a</div><tr><td>b</td></tr></table>", "table(div('a') tr(td('b')))"),
@@ -157,8 +157,8 @@ import Testing
         }
     }
 
-    /// Formatting that is left open is opened again in each paragraph.
-    @Test("a page that reopens many formatting elements is truncated at the node limit")
+    /// The parser reopens unclosed formatting elements in each paragraph.
+    @Test("an HTML tree is truncated at its node limit if unclosed formatting tags keep reopening")
     func fewBytesCannotAskForAnyNumberOfNodes() {
         let open = "<p>" + (0..<60).map { "<font a=\($0)>" }.joined()
         TestTree.with((open + String(repeating: "<p>x", count: 100_000)).utf8) { tree in
@@ -234,7 +234,7 @@ import Testing
     }
 
     /// A quadratic search would need 10¹⁰ comparisons. The real step limit is fifty times this one.
-    @Test("a CSS search on a huge page ends or fails within its step limit")
+    @Test("a CSS selector on a huge page finishes or fails within its work limit")
     func aPageCannotMakeASearchTakeForever() {
         let page = String(repeating: "<i>", count: 1) + String(repeating: "<a></a>", count: 100_000)
         TestTree.with(page.utf8) { tree in

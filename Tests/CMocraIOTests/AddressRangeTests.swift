@@ -181,7 +181,7 @@ private func neighbour(_ bytes: [UInt8], down: Bool) -> [UInt8]? {
                 guard let text else { continue }
                 var address = mocra_address()
                 try #require(unsafe mocra_address_parse(Array(text.utf8), text.utf8.count, &address))
-                // Twice: the same address counts once.
+                // An address that is added twice counts once.
                 unsafe mocra_address_set_add(&set, &address)
                 unsafe mocra_address_set_add(&set, &address)
             }

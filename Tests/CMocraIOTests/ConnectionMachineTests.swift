@@ -195,7 +195,7 @@ import Testing
         #expect(update.actions == 0)
     }
 
-    @Test("a proxy's authentication error closes the connection and keeps its code")
+    @Test("a proxy authentication failure closes the connection and is reported as PROXY_AUTH")
     func aProxyRefusalIsReportedAsItIs() {
         var machine = mocra_connection_machine()
         machine.proxied = true

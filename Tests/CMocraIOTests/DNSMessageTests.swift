@@ -225,7 +225,7 @@ private let typeAAAA = DNSMessage.typeAAAA
         ]
             as [[UInt8]])
     func pointers(owner: [UInt8]) {
-        // The header and the question for a.test take 24 bytes, so the first record's owner stands at 24.
+        // The header and the question for a.test take 24 bytes, so the first record's name is at offset 24.
         var bytes = DNSMessage(id: 7, name: "a.test", type: typeA).encoded
         #expect(bytes.count == 24)
         bytes[7] = 2

@@ -89,7 +89,7 @@ struct DNSWindowTests {
     }
 
     @Test(arguments: [(0.25, 0.01), (0.01, 0.6)], TestSize.first(1, of: 1...3 as ClosedRange<UInt64>))
-    func `DNS concurrency stays high despite steady loss and silent zones`(
+    func `DNS concurrency stays high despite steady packet loss and unresponsive zones`(
         shares: (loss: Double, silent: Double), seed: UInt64
     ) {
         var simulation = Simulation(seed: seed)

@@ -79,7 +79,7 @@ enum DecodeRow {
 
 @Suite("codings in a row")
 struct DecodeRowTests {
-    @Test("valid br, zstd and stacked encodings decode wherever the input is split")
+    @Test("valid br, zstd and multiply compressed bodies decode wherever the input is split")
     func splits() throws {
         for sample in try DecodeRow.sound() {
             // Stacked encodings are always streamed, so one mode is enough.
@@ -94,7 +94,7 @@ struct DecodeRowTests {
         }
     }
 
-    @Test("a truncated br, zstd or stacked body gives partial output and an error")
+    @Test("a truncated br, zstd or multiply compressed body gives partial output and an error")
     func truncated() throws {
         let rows =
             DecodeRow.single.map { [$0.1] } + [
@@ -137,7 +137,7 @@ struct DecodeRowTests {
         #expect(Decoding(MOCRA_CODING_ZSTD, MOCRA_CODING_BROTLI).decode(row).status == "DECODE")
     }
 
-    @Test("a corrupted br, zstd or stacked body gives an error or the original page")
+    @Test("a corrupted zstd or multiply compressed body gives an error or the original page")
     func corrupt() throws {
         for row in [[MOCRA_CODING_ZSTD], [MOCRA_CODING_GZIP, MOCRA_CODING_BROTLI]] {
             let bytes = try DecodeRow.encode(DecodeRow.page, row: row)
@@ -157,7 +157,7 @@ struct DecodeRowTests {
         }
     }
 
-    @Test("br, zstd and stacked output is truncated exactly at the size limit")
+    @Test("a decoded br, zstd or multiply compressed body is truncated exactly at the size limit")
     func limit() throws {
         let plain = DecodeRow.page
         let rows =
@@ -237,7 +237,7 @@ struct DecodeRowTests {
         #expect(Decoding(row: row, ratioMax: ratio).decode(twice) == Decoded(status: "OK", bytes: plain))
     }
 
-    @Test("oversized intermediate output between two encodings counts as a bomb")
+    @Test("a doubly gzipped body whose intermediate output is too large counts as a decompression bomb")
     func between() throws {
         let nothing = Deflate.gzip([3, 0], of: [])
         var members: [UInt8] = []

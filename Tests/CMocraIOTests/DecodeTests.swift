@@ -114,8 +114,8 @@ struct DecodeTests {
     @Test("gzip or deflate corruption is an error wherever the format can detect it")
     func corrupt() {
         let bodies: [(mocra_coding, [UInt8], sound: Set<Int>)] = [
-            // MTIME, XFL and OS may hold anything. So may the sample's last deflated byte above its lowest
-            // bit.
+            // Damage is undetectable in gzip's MTIME, XFL and OS fields, and in the padding bits of the last
+            // deflate byte.
             (MOCRA_CODING_GZIP, Self.gzipPage, [4, 5, 6, 7, 8, 9, 411]),
             (MOCRA_CODING_DEFLATE, Deflate.zlib(Deflate.deflatedPage, of: Self.page), [403]),
         ]
@@ -202,8 +202,8 @@ struct DecodeTests {
 
     @Test("deflate output is complete whatever the output buffer's initial capacity")
     func room() {
-        // The last byte of this stream holds the end of its last match and the end of its block, so nothing
-        // that comes later makes up for output that was left inside zlib.
+        // The stream's last byte ends both its last match and its block. No later input could flush output
+        // that the decoder left inside zlib.
         let deflated = Deflate.zeros(matches: 14)
         let plain = Array(repeating: 0 as UInt8, count: 1 + 258 * 14)
         for room in 256...plain.count + 1 {
@@ -226,7 +226,7 @@ struct DecodeTests {
         mocra_decoder_destroy(nil)
     }
 
-    @Test("a byte array grows, and is unchanged after a failed allocation")
+    @Test("the C byte buffer grows on append, and is unchanged after a failed allocation")
     func byteArray() {
         var bytes = unsafe mocra_bytes()
         defer { unsafe mocra_bytes_free(&bytes) }

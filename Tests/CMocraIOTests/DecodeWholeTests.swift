@@ -26,7 +26,7 @@ struct DecodeWholeTests {
         return outcome
     }
 
-    @Test("buffered and streamed decoding agree on corrupt, truncated and oversized bodies")
+    @Test("buffered and streamed decompression agree on corrupt, truncated and oversized bodies")
     func sameOutcome() {
         let oddHeader: [UInt8] = latin1("\u{4}\0abcdname\0comment\0")
         let bodies: [(mocra_coding, [UInt8])] = [

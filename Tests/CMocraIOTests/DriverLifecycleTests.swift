@@ -75,7 +75,7 @@ struct DriverLifecycleTests {
         events += driver.quietTurns()
         #expect(events.results(Self.send) == [3])
         #expect(events.of(Self.receive).filter { !$0.more }.count == 1)
-        // Nothing is left to cancel.
+        // Cancelling finished or unknown operations produces no event.
         driver.cancel(0, Self.send)
         driver.cancel(0, Self.receive)
         driver.cancel(7, Self.connect, generation: 3)

@@ -51,7 +51,9 @@ struct DriverTests {
 
     // MARK: Sending
 
-    @Test("data larger than the socket buffer is sent in several parts", arguments: DriverChoice.allCases)
+    @Test(
+        "an I/O driver sends data larger than the socket buffer in several parts",
+        arguments: DriverChoice.allCases)
     func largeSend(choice: DriverChoice) throws {
         let driver = try Driver(choice)
         let pair = try TCPPair()
@@ -72,7 +74,9 @@ struct DriverTests {
         #expect(isSame)
     }
 
-    @Test("a send to a peer that is gone fails, and the receive ends", arguments: DriverChoice.allCases)
+    @Test(
+        "after a connection reset, a receive gives ECONNRESET and a send gives EPIPE",
+        arguments: DriverChoice.allCases)
     func sendToClosed(choice: DriverChoice) throws {
         let driver = try Driver(choice)
         let pair = try TCPPair()
@@ -103,7 +107,7 @@ struct DriverTests {
         #expect(results == [-ECONNRESET, -EPIPE] || results == [-ECONNRESET, 0], "\(results)")
     }
 
-    @Test("the completion queue keeps working when it is never fully drained")
+    @Test("the io_uring driver keeps working when its completion queue is never fully drained")
     func backlog() throws {
         let driver = try Driver(.ring)
         let pair = try TCPPair()
@@ -148,7 +152,9 @@ struct DriverTests {
         #expect(driver.buffersFree == 64)
     }
 
-    @Test("a stream that ended before it was read is read to its end", arguments: DriverChoice.allCases)
+    @Test(
+        "an I/O driver receives all data from a socket whose peer closed before the first read",
+        arguments: DriverChoice.allCases)
     func endAtOnce(choice: DriverChoice) throws {
         let driver = try Driver(choice)
         let pair = try TCPPair()
@@ -176,7 +182,7 @@ struct DriverTests {
         #expect(waitUntil { pair.read() == Array("still here".utf8) })
     }
 
-    /// A read stops at urgent data, so a short one does not mean that nothing is left.
+    /// A read stops at urgent data, so a short read does not mean that the socket is drained.
     @Test("bytes after TCP urgent data are still received", arguments: DriverChoice.allCases)
     func urgentData(choice: DriverChoice) throws {
         let driver = try Driver(choice)
@@ -190,7 +196,7 @@ struct DriverTests {
     }
 
     @Test(
-        "a receive reports that no buffer is free, and resumes when one is returned",
+        "a socket receive reports ENOBUFS when buffers run out, and resumes once they are returned",
         arguments: DriverChoice.allCases)
     func buffersExhausted(choice: DriverChoice) throws {
         let driver = try Driver(choice, buffers: 2)
@@ -220,7 +226,9 @@ struct DriverTests {
         #expect(shortages > 0)
     }
 
-    @Test("a sender that never stops does not hold up the others", arguments: DriverChoice.allCases)
+    @Test(
+        "a socket that receives data nonstop does not starve an I/O driver's other sockets",
+        arguments: DriverChoice.allCases)
     func fairness(choice: DriverChoice) async throws {
         let fast = try TCPPair()
         let far = fast.far

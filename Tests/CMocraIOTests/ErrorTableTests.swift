@@ -34,7 +34,7 @@ struct ErrorTableTests {
         }
     }
 
-    @Test("the C error table uses exactly the project's error kinds")
+    @Test("the C error table uses every known error kind, and no other")
     func kinds() {
         let kinds: Set = [
             "dns", "connect", "tls", "reset", "timeout_connect", "timeout_first_byte", "timeout_idle",

@@ -187,7 +187,7 @@ struct HTTP1BodyTests {
         }
     }
 
-    @Test("random damage to chunked bodies: splits never change the outcome")
+    @Test("a randomly corrupted chunked body gives the same result wherever the input is split")
     func mutations() {
         var random = SeededRandom(seed: 77)
         let reader = BodyReader()

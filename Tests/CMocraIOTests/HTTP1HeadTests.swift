@@ -122,7 +122,7 @@ struct HTTP1HeadTests {
         }
     }
 
-    @Test("finding a header ignores case and gives the first")
+    @Test("HTTP/1 header lookup ignores case and returns the first match")
     func find() {
         let bytes = latin1("HTTP/1.1 200 OK\r\nLocation: /a\r\nX^: 1\r\nLOCATION: /b\r\n\r\n")
         func offset(_ name: String) -> Int {

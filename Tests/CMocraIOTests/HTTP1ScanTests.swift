@@ -42,7 +42,7 @@ struct HTTP1ScanTests {
         #endif
     }
 
-    @Test("SIMD and scalar scanners agree at lengths 0…200 and offsets 0…31")
+    @Test("the SIMD and scalar HTTP/1 scanners agree at lengths 0…200 and offsets 0…31")
     func everyOffsetAndLength() {
         var random = SeededRandom(seed: 0x7363_616e)
         let guarded = GuardedBytes()
@@ -59,7 +59,7 @@ struct HTTP1ScanTests {
         }
     }
 
-    @Test("SIMD and scalar scanners agree on every byte value at every position")
+    @Test("the SIMD and scalar HTTP/1 scanners agree on every byte value at every position")
     func everyByte() {
         let guarded = GuardedBytes()
         for byte in UInt8.min...UInt8.max {
@@ -71,7 +71,7 @@ struct HTTP1ScanTests {
         }
     }
 
-    @Test("SIMD and scalar scanners agree on complete and partial empty lines")
+    @Test("the SIMD and scalar HTTP/1 scanners agree on where the blank line after the headers is")
     func everyEmptyLine() {
         let guarded = GuardedBytes()
         let patterns = [

@@ -120,7 +120,7 @@ import Testing
         #expect(pool.idle == 0 && pool.connections == 0 && pool.origins == 0)
     }
 
-    @Test("a retired multiplexed connection gets no new fetches")
+    @Test("a multiplexed connection whose stream limit drops to zero gets no new fetches")
     func aSharedConnectionThatIsRetiredTakesNoMore() throws {
         let pool = try Pool(connections: 8, perOrigin: 2)
         pool.open("a", fetch: 1, as: 1)
@@ -138,7 +138,8 @@ import Testing
         #expect(freed.action == connect && freed.fetch == 4)
     }
 
-    @Test func aBusySharedConnectionIsNotEvictedForAnotherOrigin() throws {
+    @Test("a full pool does not evict a multiplexed connection until its last stream ends")
+    func aBusySharedConnectionIsNotEvictedForAnotherOrigin() throws {
         let pool = try Pool(connections: 1, perOrigin: 1)
         pool.open("a", fetch: 1, as: 1)
         pool.share(1, streams: 2)
@@ -186,7 +187,7 @@ import Testing
         #expect(pool.connections == 2)
     }
 
-    @Test("a fetch that needs a new connection evicts an idle one only at the limit")
+    @Test("a fetch that needs a fresh connection evicts an idle one only if its origin is at its limit")
     func aFreshConnectionTakesThePlaceOfAnIdleOne() throws {
         let pool = try Pool(connections: 2, perOrigin: 1)
         pool.open("a", fetch: 1, as: 1)
@@ -237,7 +238,7 @@ import Testing
 
     // MARK: Without descriptors
 
-    @Test("a fetch that finds no free descriptor goes to the front of the queue")
+    @Test("a fetch that finds no free file descriptor goes to the front of the pool's queue")
     func whoFindsNoDescriptorWaitsBeforeTheOthers() throws {
         let pool = try Pool(connections: 8, perOrigin: 4)
         pool.open("a", fetch: 1, as: 1)
@@ -303,7 +304,7 @@ import Testing
         #expect(pool.grow().fetch == 3)
     }
 
-    @Test("a fetch cancelled while it waits gets no connection")
+    @Test("a fetch cancelled while it waits for the pool gets no connection")
     func whoGivesUpIsNotServed() throws {
         let pool = try Pool(connections: 4, perOrigin: 1)
         pool.open("a", fetch: 1, as: 1)
@@ -314,7 +315,7 @@ import Testing
         #expect(pool.release(1).fetch == 3)
     }
 
-    @Test("the pool reports the oldest connection that is idle since a given time")
+    @Test("the pool finds its oldest idle connection, if that has been idle since a given time")
     func namesWhatIsIdleTooLong() throws {
         let pool = try Pool(connections: 4, perOrigin: 4)
         pool.open("a", fetch: 1, as: 1)

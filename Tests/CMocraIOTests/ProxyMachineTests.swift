@@ -156,7 +156,7 @@ import Testing
     ]
 
     @Test(
-        "SOCKS5 and CONNECT handshakes give the expected result for whole replies",
+        "SOCKS5 and CONNECT handshakes succeed or fail as expected when each reply arrives in one piece",
         arguments: socks + brokenSocks + connects)
     func whole(_ talk: Talk) {
         play(talk) { [$0[...]] }

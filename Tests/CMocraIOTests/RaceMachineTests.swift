@@ -48,7 +48,7 @@ import Testing
         #expect(race.run(at: 5_000) == ["over"])
     }
 
-    @Test("a connection race without addresses ends at once")
+    @Test("Happy Eyeballs ends at once for a host without addresses")
     func noAddressIsOverAtOnce() {
         var race = Race(0)
         #expect(race.run(at: 0) == ["over"])
@@ -103,7 +103,7 @@ import Testing
         #expect(race.run(at: 0) == ["try 2 in 0", "wait"])
     }
 
-    @Test("a connection race with random events tries each address once, and ends")
+    @Test("under random failures and timing, Happy Eyeballs tries each address once and ends")
     func randomHistoriesTryEveryAddressOnceAndEnd() {
         for seed in 0..<500 {
             var random = UInt64(seed) &* 0x9e37_79b9_7f4a_7c15 | 1

@@ -16,7 +16,9 @@ import Testing
         return (model, result)
     }
 
-    @Test(arguments: [1.0, 10, 100, 1_000, 10_000], [0.005, 0.06, 0.3])
+    @Test(
+        "adaptive fetch concurrency uses 95% of a simulated link's bandwidth without causing timeouts",
+        arguments: [1.0, 10, 100, 1_000, 10_000], [0.005, 0.06, 0.3])
     func fetchConcurrencyFillsTheBandwidthWithoutTimeouts(mbitPerS: Double, roundTripS: Double) {
         for seed in Self.seeds {
             let (model, result) = settle(seed) {
@@ -30,7 +32,10 @@ import Testing
         }
     }
 
-    @Test(arguments: [0.01, 1]) func fetchesFillTheBandwidthWithAnyRouterBufferSize(bufferS: Double) {
+    @Test(
+        "adaptive fetch concurrency fills a link's bandwidth with a small or a large router buffer",
+        arguments: [0.01, 1])
+    func fetchesFillTheBandwidthWithAnyRouterBufferSize(bufferS: Double) {
         for seed in Self.seeds {
             let (_, result) = settle(seed) {
                 $0.mbitPerS = 10
@@ -51,7 +56,8 @@ import Testing
         #expect(model.run(seconds: 20).mbitPerS > 190)
     }
 
-    @Test(arguments: seeds) func fetchesShareTheBandwidthWithCompetingDownloads(seed: UInt64) {
+    @Test("adaptive fetch concurrency shares a link's bandwidth with competing downloads", arguments: seeds)
+    func fetchesShareTheBandwidthWithCompetingDownloads(seed: UInt64) {
         let (_, result) = settle(seed) {
             $0.mbitPerS = 20
             $0.competitors = 4
@@ -82,7 +88,7 @@ import Testing
         }
     }
 
-    /// Every signal says that the link is full, and only the throughput shows otherwise.
+    /// Slow transfers and packet loss both suggest a saturated link. Only the throughput shows otherwise.
     @Test(arguments: seeds) func slowSitesWithPacketLossDoNotLowerFetchConcurrency(seed: UInt64) {
         let (model, _) = settle(seed) {
             $0.workers = Self.workers
@@ -111,7 +117,7 @@ import Testing
                 $0.natEntries = entries
                 $0.pageBytes = 2_000
             }
-            // An entry is free again after 10.5 s.
+            // A NAT table entry becomes free again after 10.5 s.
             #expect(Double(result.pages) > 0.85 * Double(entries) / 10.5 * result.seconds)
             #expect(result.wrongTimeouts <= result.pages / 1_000 && result.troubledSeconds < 40)
             var named = 0
@@ -123,7 +129,7 @@ import Testing
         }
     }
 
-    /// A firewall that resets connections beyond a limit shows only in the requests that succeed later.
+    /// A firewall that resets connections over a limit is detectable only by retries that succeed.
     @Test func transientFailuresLowerFetchConcurrencyOnlyIfLoadCausesThem() {
         for (limit, steadyShare) in [(100.0 as Double?, 0.0), (nil, 0.12), (nil, 0.2)] {
             var window = mocra_window()
@@ -149,11 +155,12 @@ import Testing
         }
     }
 
-    @Test func fetchConcurrencyKeepsFallingIfBandwidthDropsDuringAReduction() {
+    @Test("fetch concurrency keeps falling if throughput falls along with it while latency stays high")
+    func fetchConcurrencyKeepsFallingIfBandwidthDropsDuringAReduction() {
         var window = mocra_window()
         unsafe mocra_window_init(&window, 1)
         for step in 1...UInt64(80) {
-            // The rate falls in step with the transfers, as if they had been slow for reasons of their own.
+            // Throughput falls with the number of transfers, as it would if the sites themselves were slow.
             let transfers = step < 8 ? 1 : 240 - 5 * UInt32(min(step, 40))
             var sample = mocra_window_sample()
             (sample.in_flight, sample.transfers, sample.connects) = (transfers, transfers, 8)

@@ -133,7 +133,7 @@ import Testing
     }
 
     /// One digit and a comma for each value is the densest possible input.
-    @Test("a dense JSON array needs only one node for each value")
+    @Test("the JSON parser builds one tree node per value for an array of 500,000 numbers")
     func nodesAreBoundedByBytes() {
         let json = "[" + String(repeating: "0,", count: 500_000) + "0]"
         TestTree.with(json.utf8) { tree, _ in #expect(tree?.count == 500_002) }

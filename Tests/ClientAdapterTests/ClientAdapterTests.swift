@@ -27,7 +27,7 @@ struct ClientAdapterTests {
         )
     }
 
-    @Test("a service group shuts the client down", arguments: [false, true])
+    @Test("shutting down a ServiceGroup shuts down the HTTP client in it", arguments: [false, true])
     func lifecycle(cancels: Bool) async throws {
         let origin = try ScriptedOrigin { _ in .response() }
         let client = try FetchClient(.internalServices)
@@ -51,7 +51,7 @@ struct ClientAdapterTests {
         }
     }
 
-    @Test("each attempt is logged, counted and traced, and so is a body that breaks")
+    @Test("the HTTP client logs, counts and traces each attempt, including a body that fails midway")
     func observing() async throws {
         let (mock, handler, metrics, tracer) = (
             MockFetcher(), InMemoryLogHandler(), TestMetrics(), InMemoryTracer()

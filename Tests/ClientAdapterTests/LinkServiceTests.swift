@@ -24,7 +24,7 @@ struct LinkServiceTests {
             "/usr/bin/curl", ["--silent", "--noproxy", "*", "--path-as-is"] + arguments, withinMs: 240_000)
     }
 
-    @Test("curl gets the same headers and bytes through the proxy as from nginx")
+    @Test("curl gets the same headers and bytes from the example proxy service as directly from nginx")
     func proxy() async throws {
         let directory = try TemporaryDirectory()
         let fill = """
@@ -81,7 +81,7 @@ struct LinkServiceTests {
             .map { String($0.hasPrefix("http/") ? $0.prefix(12) : $0) }.sorted()
     }
 
-    @Test("a body that breaks upstream breaks for curl, and a private link is refused")
+    @Test("the example proxy service passes on a truncated body as an error, and refuses private URLs")
     func failures() async throws {
         let cut: Script = [
             .send(Script.head(200, [("Transfer-Encoding", "chunked")])), .text("4\r\nhalf\r\n"),
@@ -100,7 +100,7 @@ struct LinkServiceTests {
         }
     }
 
-    @Test("the link service's preview follows a redirect, retries, and decodes the page")
+    @Test("the example link-preview service follows a redirect, retries a 503 and decodes gzip")
     func preview() async throws {
         let page = #"<TITLE>Tea &amp; "cake"</TITLE><meta content="Hot" property="og:description">"#
         let packed = try await onThread { try Gzip.compress(Array(page.utf8)) }

@@ -14,7 +14,9 @@ struct ClientAddressTests {
         }
     }
 
-    @Test("a retry avoids an address that closes or hangs, and so do later calls", arguments: [false, true])
+    @Test(
+        "after one IP address of a host fails, the client's retry and later calls use another",
+        arguments: [false, true])
     func sickAddress(hangs: Bool) async throws {
         let healthy = try ScriptedOrigin { _ in Self.closing }
         let sick = try ScriptedOrigin(address: "127.0.0.2", port: healthy.port) { _ in
@@ -30,7 +32,7 @@ struct ClientAddressTests {
         #expect(healthy.requests.count == 3)
     }
 
-    @Test("a POST moves to another replica when a handshake is cut off")
+    @Test("a POST fails over to the host's next IP address when the TLS handshake is aborted")
     func failover() async throws {
         let origin = try ScriptedOrigin { _ in .response() }
         let nginx = try await http2Front(of: origin, directives: "keepalive_requests 1;")
@@ -59,7 +61,8 @@ struct ClientAddressTests {
     }
 
     @Test(
-        "a name that has moved or appeared is looked up again before its TTL ends", arguments: [false, true])
+        "the client resolves a failing host name again before its cached DNS result expires",
+        arguments: [false, true])
     func moves(existed: Bool) async throws {
         let origin = try ScriptedOrigin { _ in Self.closing }
         let reply = Locked<DNSReply>(existed ? .addresses(["127.0.0.2"], ttl: 600) : .noName(ttl: 600))
@@ -74,7 +77,7 @@ struct ClientAddressTests {
         withExtendedLifetime((origin, server)) {}
     }
 
-    @Test("event streams beyond the pool's limit keep no call waiting")
+    @Test("open server-sent event streams beyond the pool's limit do not block other requests")
     func eventStreams() async throws {
         let events = Script.chunked(["data: a\n\n"], headers: [("Content-Type", "text/event-stream")]).steps
         let origin = try ScriptedOrigin {
@@ -88,7 +91,7 @@ struct ClientAddressTests {
         #expect(try await eventually { origin.counts.open == 2 })
     }
 
-    @Test("a connection has a keepalive timer")
+    @Test("the client enables TCP keepalive on its connections")
     func keepalive() async throws {
         let origin = try ScriptedOrigin { _ in .response() }
         let client = try makeClient()

@@ -39,7 +39,9 @@ struct ClientEnduranceTests {
         return (haproxy, haproxy.ports[0])
     }
 
-    @Test("a large body goes up and comes back over HTTP/2, with latency", arguments: ["nginx", "HAProxy"])
+    @Test(
+        "a large body is uploaded and downloaded over HTTP/2 through a proxy, with added latency",
+        arguments: ["nginx", "HAProxy"])
     func transfers(name: String) async throws {
         let backend = try await startBulk()
         defer { backend.process.terminate(graceMs: 100) }
@@ -49,7 +51,7 @@ struct ClientEnduranceTests {
     }
 
     @Test(
-        "a large body goes up to Go's server and comes back",
+        "a large body is uploaded to a Go server and downloaded again",
         .enabled(if: TestSize.isFull, "make test-full installs Go"))
     func transfersWithGo() async throws {
         let directory = try TemporaryDirectory()

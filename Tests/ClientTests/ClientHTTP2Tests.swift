@@ -11,7 +11,7 @@ struct ClientHTTP2Tests {
         }
     }
 
-    @Test("WINDOW_UPDATE frames count as a flood only beyond those that an upload needs")
+    @Test("the client treats WINDOW_UPDATE frames as a flood only beyond those that its upload needs")
     func uploadCredit() async throws {
         let origin = try await serve("upload", "upload-flood")
         let client = try await makeTLSClient()
@@ -21,7 +21,7 @@ struct ClientHTTP2Tests {
         withExtendedLifetime(origin) {}
     }
 
-    @Test("an upload continues after an early success")
+    @Test("an HTTP/2 upload continues when the server sends a 2xx before reading the body")
     func earlySuccess() async throws {
         let origin = try await serve("early", "early-size", "ok")
         let client = try await makeTLSClient()
@@ -50,7 +50,7 @@ struct ClientHTTP2Tests {
         withExtendedLifetime(origin) {}
     }
 
-    @Test("a GET with time to spare waits for a blocked server, and is not repeated")
+    @Test("a GET with a distant deadline waits for a stalled HTTP/2 server, and is not resent")
     func blockedServer() async throws {
         let origin = try await serve("blocked")
         let client = try await makeTLSClient()
@@ -70,7 +70,9 @@ struct ClientHTTP2Tests {
         withExtendedLifetime(origin) {}
     }
 
-    @Test("calls share the connection that follows a GOAWAY", arguments: [(1_000, 15, 3), (1, 1, 91)])
+    @Test(
+        "concurrent requests share one new HTTP/2 connection after a GOAWAY",
+        arguments: [(1_000, 15, 3), (1, 1, 91)])
     func sharesPending(requestsMax: Int, calls: Int, connectionsMax: Int) async throws {
         let nginx = try await http2Front(
             of: ScriptedOrigin([:]), directives: "keepalive_requests \(requestsMax); return 204;")
@@ -96,7 +98,7 @@ struct ClientHTTP2Tests {
 
     @Test("an unanswered PING moves a GET to a new connection before its deadline")
     func unansweredPing() async throws {
-        // This origin serves one request on each connection, and then says nothing.
+        // This origin serves one request on each connection, and then stops responding.
         let origin = try await serve("ok")
         let client = try await makeTLSClient { $0.retry = .never }
         for _ in 0..<2 {

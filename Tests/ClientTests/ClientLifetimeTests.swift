@@ -8,10 +8,10 @@ struct ClientLifetimeTests {
         .send(Script.head(200, [])), .sendRepeatedly(bytes("0123456789"), bytesMax: 1 << 40),
     ]
 
-    @Test("a dropped client frees its thread and descriptors, but not before its stream")
+    @Test("a released client frees its threads and sockets once its last response stream is released")
     func dropping() async throws {
         let origin = try ScriptedOrigin { _ in .chunked(["a", "b"], pauseMs: 100) }
-        // No other test has this many loops.
+        // No other test starts nine loops, so the thread's name identifies this client.
         let isRunning = { @Sendable in try threadNames().contains("mocra-loop-8") }
         var stream: FetchClient.Stream? = try await makeClient { $0.loops = 9 }.stream(origin.url())
         #expect(try await stream?.body.collect(upTo: 2) == bytes("ab"))
@@ -21,7 +21,7 @@ struct ClientLifetimeTests {
         #expect(try await eventually { try !isRunning() && origin.counts.open == 0 })
     }
 
-    @Test("shutdown ends calls, and does not wait for streams that nobody reads")
+    @Test("a client's shutdown cancels calls in flight, and does not wait for unread streams")
     func shutdown() async throws {
         let origin = try ScriptedOrigin([
             "/small": .html("small"), "/endless": Self.endless, "/hang": [.hold],
@@ -40,7 +40,9 @@ struct ClientLifetimeTests {
         #expect(try await failure { try await client.stream(origin.url()) }.code == "CLOSED")
     }
 
-    @Test("a shutdown ends the wait before a reconnection", .timeLimit(.minutes(5)))
+    @Test(
+        "a client's shutdown cancels a server-sent event stream that is waiting to reconnect",
+        .timeLimit(.minutes(5)))
     func shutdownWhileWaiting() async throws {
         let text = "retry: 3600000\ndata: a\n\n"
         let head = [("Content-Type", "text/event-stream"), ("Content-Length", String(text.utf8.count))]
@@ -55,7 +57,7 @@ struct ClientLifetimeTests {
         withExtendedLifetime(origin) {}
     }
 
-    @Test("a request's body may use its own client, or shut it down")
+    @Test("the closure that produces a request body can call the same client, or shut it down")
     func reentrancy() async throws {
         let origin = try ScriptedOrigin { .response(body: $0.method == "GET" ? bytes("copy") : $0.body) }
         let client = try makeClient()
@@ -68,7 +70,7 @@ struct ClientLifetimeTests {
         #expect(try await failure { try await client.put(origin.url(), body: stopping) }.kind == .cancelled)
     }
 
-    @Test("unread streams do not starve other calls")
+    @Test("unread response streams do not starve other requests of receive buffers")
     func unreadStreams() async throws {
         let origin = try ScriptedOrigin { .html($0.target) }
         let client = try makeClient { $0.network.receiveBuffers = 4 }
@@ -79,7 +81,7 @@ struct ClientLifetimeTests {
         }
     }
 
-    @Test("dropping, cancelling or cutting a stream closes its connection")
+    @Test("releasing, cancelling or partly reading a response stream closes its connection")
     func abandoning() async throws {
         let origin = try ScriptedOrigin { _ in Self.endless }
         let client = try makeClient()
@@ -92,7 +94,7 @@ struct ClientLifetimeTests {
         withExtendedLifetime((client, cut)) {}
     }
 
-    @Test("of two concurrent readers one gets an error, and the other the body")
+    @Test("when two tasks read one response stream at once, one gets the body and the other an error")
     func twoReaders() async throws {
         let isReleased = Locked(false)
         let origin = try ScriptedOrigin { _ in
@@ -130,7 +132,7 @@ struct ClientLifetimeTests {
         }
     }
 
-    @Test("bad input gets an error that says what is wrong")
+    @Test("the client refuses an invalid URL, header, method or setting with a specific error")
     func badInput() async throws {
         let origin = try ScriptedOrigin { _ in .response() }
         let client = try makeClient()

@@ -44,7 +44,9 @@ struct ClientMiddlewareTests {
         return try FetchClient(mock: mock, configuration)
     }
 
-    @Test("a rejected token is refreshed, and the body is sent again", arguments: [false, true])
+    @Test(
+        "after a 401, the bearer token is refreshed and the request is resent with its body",
+        arguments: [false, true])
     func refresh(streams: Bool) async throws {
         let origin = try ScriptedOrigin {
             .response($0.header("authorization") == "Bearer new" ? 200 : 401, body: $0.body)
@@ -58,7 +60,7 @@ struct ClientMiddlewareTests {
         #expect(origin.requests.map { $0.header("authorization") } == ["Bearer old", "Bearer new"])
     }
 
-    @Test("each retry and hop is signed, until a redirect leaves the origin")
+    @Test("signing middleware signs each retry and redirect, until a redirect leaves the origin")
     func signing() async throws {
         try mock.on(url, method: "PUT", .failure(.reset), .redirect(to: "/b?c"), .response(200))
         try mock.on(url + "b?c", method: "PUT", .redirect(to: "https://b.test/"))
@@ -69,7 +71,7 @@ struct ClientMiddlewareTests {
         #expect(mock.requests.map { $0.header("authorization") == nil } == signatures.map { $0 == nil })
     }
 
-    @Test("a middleware's own failure is not retried, and a spent body is not resent")
+    @Test("the client neither retries a middleware's own error nor resends a consumed body")
     func failures() async throws {
         try mock.on(url, method: "POST", .response(401), .response(401))
         let refused = FetchError(kind: .connect, code: "CONNECT_REFUSED", message: "no", isRetryable: true)
@@ -80,7 +82,7 @@ struct ClientMiddlewareTests {
         #expect(mock.requests.count == 2)
     }
 
-    @Test("the address policy applies below middleware")
+    @Test("a client with middleware still blocks requests to private addresses")
     func guarded() async throws {
         let origin = try ScriptedOrigin { _ in .response() }
         let client = try makeClient {
@@ -91,7 +93,7 @@ struct ClientMiddlewareTests {
         #expect(origin.counts.accepted == 0)
     }
 
-    @Test("a custom transport gets redirects, streams and limits, but no address policy")
+    @Test("a client with a custom transport handles redirects and size limits, but refuses an IP policy")
     func transport() async throws {
         var configuration = FetchClient.Configuration.internalServices
         configuration.bodyBytesMax = 5

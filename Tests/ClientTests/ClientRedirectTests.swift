@@ -6,7 +6,7 @@ import Testing
 @Suite("Client: redirects and cookies", .timeLimit(.minutes(5)))
 struct ClientRedirectTests {
     @Test(
-        "a redirect changes the method as in a browser",
+        "a redirect keeps the request method or changes it to GET, as a browser would",
         arguments: [
             (301, "POST", "GET"), (302, "POST", "GET"), (302, "PUT", "PUT"), (303, "PUT", "GET"),
             (307, "POST", "POST"), (308, "PATCH", "PATCH"),
@@ -25,7 +25,7 @@ struct ClientRedirectTests {
     }
 
     @Test(
-        "credentials stay within their origin, and do not come back with a redirect",
+        "the client drops credentials at a cross-origin redirect, even if a later one leads back",
         arguments: [false, true])
     func credentials(streams: Bool) async throws {
         let home = Locked("")
@@ -55,7 +55,7 @@ struct ClientRedirectTests {
         #expect(seen == [all, all, ["own"], ["own"]])
     }
 
-    @Test("the address policy applies to the first request and to each hop")
+    @Test("the client blocks private addresses, both in the first request and after a redirect")
     func addressPolicy() async throws {
         let inside = try ScriptedOrigin { _ in .html("private") }
         #expect(try await failure { try await FetchClient.shared.get(inside.url()) }.kind == .blocked)
@@ -73,7 +73,7 @@ struct ClientRedirectTests {
         #expect(site.requests.count == 1 && inside.counts.accepted == 0)
     }
 
-    @Test("redirect loops, unsafe targets and redirects against the policy are not followed")
+    @Test("the client does not follow redirect loops, unsafe targets or redirects that its policy forbids")
     func refusals() async throws {
         let mock = MockFetcher()
         let targets = [
@@ -98,7 +98,7 @@ struct ClientRedirectTests {
         #expect(mock.unexpectedRequests.isEmpty)
     }
 
-    @Test("a jar stores the cookies of every hop, and sends each to its own site")
+    @Test("the cookie jar stores cookies from every redirect, and sends each only to its own site")
     func cookies() async throws {
         func setting(_ cookies: [String], to location: String) -> MockAnswer {
             .response(
@@ -125,7 +125,7 @@ struct ClientRedirectTests {
         #expect(try jar.header(for: "https://a.test/") == nil)
     }
 
-    @Test("a Unix socket gets only the requests that name it, and its redirects are not followed")
+    @Test("only requests configured for a Unix socket use it, and their redirects are not followed")
     func unixSockets() async throws {
         let directory = try TemporaryDirectory()
         let paths = [directory.file("a.sock"), directory.file("b.sock")]

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Client: responses", .timeLimit(.minutes(5)))
 struct ClientResponseTests {
-    @Test("a body beyond the limit is an error, and a stream has no limit unless it asks for one")
+    @Test("a buffered body over the size limit is an error, and a streamed one has no default limit")
     func limits() async throws {
         let body = noise(11 << 20)
         let origin = try ScriptedOrigin { _ in .response(body: body) }
@@ -23,7 +23,7 @@ struct ClientResponseTests {
         #expect(try await failure { for try await _ in stream.body {} }.kind == .tooLarge)
     }
 
-    @Test("a body that ends early is an error", arguments: [false, true])
+    @Test("the client reports an error for a response body that ends early", arguments: [false, true])
     func shortBodies(streams: Bool) async throws {
         // A stored block that is not the last one: all of it decodes, but more could have followed.
         let flushed: [UInt8] = [
@@ -47,7 +47,7 @@ struct ClientResponseTests {
         }
     }
 
-    @Test("only the call's deadline limits a slow response")
+    @Test("a per-call timeout overrides the client's shorter timeouts for a slow response")
     func slowResponses() async throws {
         let origin = try ScriptedOrigin { _ in [.pause(ms: 300)] + .chunked(["a", "b"], pauseMs: 300) }
         let client = try makeClient {
@@ -61,7 +61,7 @@ struct ClientResponseTests {
         #expect(try await failure { try await client.get(silent.url("/none")) }.kind == .timeoutTotal)
     }
 
-    @Test("a per-call timeout covers a streamed body, and the client's default only the head")
+    @Test("a per-call timeout covers a streamed body, and the client's default covers only the headers")
     func streamDeadlines() async throws {
         let head = ScriptStep.send(Script.head(200, [("Content-Length", "2")]))
         let origin = try ScriptedOrigin(["/stall": [head, .text("a"), .hold], "/none": [.hold]])
@@ -75,7 +75,9 @@ struct ClientResponseTests {
             try await [pause, silence, total].map(\.kind) == [.timeoutIdle, .timeoutTotal, .timeoutTotal])
     }
 
-    @Test("headers describe the body, decoded or not", arguments: ["gzip", "br", "zstd"])
+    @Test(
+        "a response's length and encoding headers match its body, whether or not it was decompressed",
+        arguments: ["gzip", "br", "zstd"])
     func decoding(coding: String) async throws {
         let plain = noise(300_000)
         let encoded = try await onThread {
@@ -104,7 +106,7 @@ struct ClientResponseTests {
     }
 
     @Test(
-        "a range of an encoded body, and an unknown coding, stay encoded",
+        "the client does not decompress a 206 response or an unknown Content-Encoding",
         arguments: [(206, "gzip"), (200, "x")])
     func undecodable(status: Int, coding: String) async throws {
         let origin = try ScriptedOrigin { _ in
@@ -118,7 +120,7 @@ struct ClientResponseTests {
         #expect(try await stream.body.collect(upTo: 4) == bytes("part") && stream.headers == response.headers)
     }
 
-    @Test("highly compressed content is decoded, in bounded chunks, and a bomb is not")
+    @Test("the client decompresses a highly compressed body in bounded chunks, but refuses a bomb")
     func compression() async throws {
         let zeros = try await onThread { try Gzip.compress([UInt8](repeating: 48, count: 3 << 20)) }
         let origin = try ScriptedOrigin([
@@ -178,7 +180,7 @@ struct ClientResponseTests {
         #expect(try await failure { try await client.get(nginx.url() + "/long") }.code == "TRAILER_TOO_LARGE")
     }
 
-    @Test("decoded text follows the byte order mark, or else the charset")
+    @Test("a response's text is decoded by its byte order mark, or else by its charset")
     func charsets() async throws {
         let rows: [(charset: String, body: [UInt8], text: String?)] = [
             ("", [0xC3, 0xA9], "é"), ("\"ISO-8859-1\"; a=b", [0xE9, 0x80], "é€"), ("latin1", [], ""),

@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Client: retries and the deadline", .timeLimit(.minutes(5)))
 struct ClientRetryTests {
-    @Test("a POST waits for a Unix socket whose backlog is full")
+    @Test("a POST to a Unix socket with a full listen backlog waits until its timeout")
     func busySocket() async throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("busy.sock")
@@ -76,7 +76,7 @@ struct ClientRetryTests {
         #expect(try await failure { try await task.value }.kind == .timeoutFirstByte)
     }
 
-    @Test("a POST can be retried after chosen statuses, and never after an error")
+    @Test("a status-only retry policy retries a POST after those statuses, but not after a reset")
     func onlyStatuses() async throws {
         try mock.on(url, method: "POST", .response(503), .response(201), .response(502), .failure(.reset))
         var policy = FetchClient.RetryPolicy.only(statuses: [503])
@@ -87,7 +87,7 @@ struct ClientRetryTests {
         #expect(mock.requests.count == 4)
     }
 
-    @Test("a retry waits for Retry-After, within what is left of the deadline")
+    @Test("a retry waits for Retry-After, unless that would pass the call's deadline")
     func retryAfter() async throws {
         try mock.on(url, busy("20"), busy("Sun, 06 Nov 1994 08:49:37 GMT"), busy("11"), .text("too late"))
         let task = Task { try await client.get(url, retry: client.configuration.retry.upTo(9)) }
@@ -110,7 +110,7 @@ struct ClientRetryTests {
         #expect(try await failure { try await task.value }.kind == .timeoutTotal && mock.requests.count == 3)
     }
 
-    @Test("a host that keeps failing gets few retries, and other hosts keep theirs")
+    @Test("a failing host exhausts its own retry budget without affecting other hosts' retries")
     func budget() async throws {
         try mock.always(url, .response(503))
         for _ in 0..<100 { #expect(try await client.get(url).status == 503) }
@@ -119,7 +119,7 @@ struct ClientRetryTests {
         #expect(try await client.get("https://b.test/").status == 200)
     }
 
-    @Test("cancellation ends the wait for a retry")
+    @Test("cancelling a call ends its wait before a retry")
     func cancellation() async throws {
         try mock.on(url, busy("5"))
         let task = Task { try await client.stream(url) }
@@ -128,7 +128,7 @@ struct ClientRetryTests {
         #expect(try await failure { try await task.value }.kind == .cancelled)
     }
 
-    @Test("the mock streams chunks, trailers, failures and timeouts")
+    @Test("MockFetcher can script a streamed response with chunks, trailers, failures and timeouts")
     func mockStreams() async throws {
         let (chunks, sum) = ([bytes("a"), bytes("b")], [HeaderField("X-Sum", "2")])
         let (live, feed) = AsyncThrowingStream.makeStream(of: [UInt8].self)

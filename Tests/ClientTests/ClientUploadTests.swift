@@ -5,7 +5,7 @@ import Testing
 @Suite("Client: request bodies", .timeLimit(.minutes(5)))
 struct ClientUploadTests {
     @Test(
-        "a 2xx from a server that ends the upload is an error, and a refusal is a response",
+        "when a server responds before an upload ends, a 2xx is an error and a 413 is returned",
         arguments: [false, true])
     func unfinished(http2: Bool) async throws {
         let origin = try ScriptedOrigin(
@@ -29,7 +29,9 @@ struct ClientUploadTests {
         withExtendedLifetime((origin, nginx)) {}
     }
 
-    @Test("a stream reports an unfinished upload before its response looks complete", arguments: ["", "ok"])
+    @Test(
+        "a response stream throws before its last byte if the request's upload did not finish",
+        arguments: ["", "ok"])
     func unfinishedStream(text: String) async throws {
         let origin = try ScriptedOrigin(
             onConnect: { _ in [.awaitBytes] + .response(body: bytes(text)) + [.shutdownWrite] },
@@ -43,7 +45,9 @@ struct ClientUploadTests {
         withExtendedLifetime(origin) {}
     }
 
-    @Test("an upload continues after an early success", arguments: [false, true])
+    @Test(
+        "an HTTP/1.1 upload continues when the server sends a 2xx before reading the body",
+        arguments: [false, true])
     func earlySuccess(streams: Bool) async throws {
         let origin = try ScriptedOrigin(
             onConnect: { _ in [.awaitBytes] + .response(202, body: bytes("ok")) }, answer: { _ in [.hold] })
@@ -62,7 +66,9 @@ struct ClientUploadTests {
         #expect(try await eventually { origin.requests.map(\.body) == [bytes("abcd")] })
     }
 
-    @Test("a small file is sent before the server can respond", arguments: [false, true])
+    @Test(
+        "uploading a small file succeeds even if the server responds without reading it",
+        arguments: [false, true])
     func smallFile(http2: Bool) async throws {
         let nginx = try await http2Front(of: ScriptedOrigin([:]), directives: "return 200;")
         let directory = try TemporaryDirectory()
@@ -72,7 +78,7 @@ struct ClientUploadTests {
         withExtendedLifetime((nginx, directory)) {}
     }
 
-    @Test("the usual framing headers are accepted, and conflicting ones are refused")
+    @Test("the client accepts a caller's Content-Length or Transfer-Encoding, unless they conflict")
     func framingHeaders() async throws {
         let origin = try ScriptedOrigin { .response(body: $0.body) }
         let nginx = try await http2Front(of: origin)
@@ -94,7 +100,7 @@ struct ClientUploadTests {
         #expect(origin.requests.count == 3)
     }
 
-    @Test("a raw target is sent unchanged, until a redirect")
+    @Test("a request's rawTarget is sent without normalization, and is not reused after a redirect")
     func rawTarget() async throws {
         let origin = try ScriptedOrigin { $0.index == 0 ? .redirect(to: "/next") : .response() }
         let client = try makeClient()
@@ -108,7 +114,7 @@ struct ClientUploadTests {
         #expect(origin.requests.map(\.target) == ["/b/%2E%2E/k", "/next"])
     }
 
-    @Test("an upload whose sequence ends late is complete")
+    @Test("an upload succeeds if its body sequence ends only after the server has responded")
     func lateEnd() async throws {
         let origin = try ScriptedOrigin { .response(body: $0.body) }
         let body = FetchClient.Body.stream(length: 3) {
@@ -121,7 +127,9 @@ struct ClientUploadTests {
         #expect(try await makeClient().post(origin.url(), body: body).text == "abc")
     }
 
-    @Test("streamed POSTs survive a server that ends its HTTP/2 connections", arguments: [false, true])
+    @Test(
+        "streamed POSTs succeed although the server closes each HTTP/2 connection after five requests",
+        arguments: [false, true])
     func refusedStreams(once: Bool) async throws {
         let origin = try ScriptedOrigin { .response(body: $0.body) }
         let nginx = try await http2Front(of: origin, directives: "keepalive_requests 5;")
@@ -139,7 +147,7 @@ struct ClientUploadTests {
         #expect(origin.requests.count == 40)
     }
 
-    @Test("every kind of body is sent again after a retry and a 307")
+    @Test("every kind of request body is resent after a retry and after a 307 redirect")
     func replays() async throws {
         let (directory, content) = (try TemporaryDirectory(), noise(300_000))
         let path = try directory.write("content", content)
@@ -161,7 +169,7 @@ struct ClientUploadTests {
         withExtendedLifetime(directory) {}
     }
 
-    @Test("a large body that can be read once is not resent, and not used by a second call")
+    @Test("a large single-use request body is not resent on a retry, a redirect or a second call")
     func singleUse() async throws {
         let origin = try ScriptedOrigin(["/busy": .response(503), "/moved": .redirect(308, to: "/busy")])
         let (client, chunk) = (try makeClient(), noise(700_000))
@@ -173,7 +181,7 @@ struct ClientUploadTests {
         #expect(moved.code == "REDIRECT_BODY" && origin.requests.map(\.body.count) == [2_100_000, 2_100_000])
     }
 
-    @Test("Python reads a form, a query and a multipart body")
+    @Test("Python parses the client's form, query and multipart encodings correctly")
     func encodings() async throws {
         let origin = try ScriptedOrigin { _ in .response() }
         let (client, directory) = (try makeClient(), try TemporaryDirectory())
@@ -211,7 +219,7 @@ struct ClientUploadTests {
                 """#)
     }
 
-    @Test("a body that cannot be produced fails the call, and the server gets no whole request")
+    @Test("a request body that cannot be read fails the call, and the server gets no complete request")
     func badBodies() async throws {
         let origin = try ScriptedOrigin { _ in .response() }
         let (client, directory) = (try makeClient(), try TemporaryDirectory())

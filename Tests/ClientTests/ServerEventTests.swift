@@ -29,7 +29,7 @@ struct ServerEventTests {
         }
     }
 
-    @Test("the server-sent event parser reads random input alike, whole or byte by byte")
+    @Test("the server-sent event parser gives the same events for random input, whole or byte by byte")
     func fuzz() throws {
         var random = SeededRandom(seed: 1)
         let words = ["data", "id", "event", "retry", ":", " ", "\n", "\n", "\r", "9", "\u{FEFF}", "\0"].map(
@@ -52,7 +52,7 @@ struct ServerEventTests {
         }
     }
 
-    @Test("a subscription resumes after the last complete event, until status 204")
+    @Test("a server-sent event stream reconnects with Last-Event-ID until it gets a 204")
     func reconnecting() async throws {
         let type = [("Content-Type", "text/event-stream; charset=utf-8")]
         let origin = try ScriptedOrigin { request in

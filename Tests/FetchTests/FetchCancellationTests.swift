@@ -16,7 +16,7 @@ struct FetchCancellationTests {
         }
     }
 
-    @Test("1,000 cancellations at random points leave no slot, buffer or connection behind")
+    @Test("1,000 fetches cancelled at random points leak no fetch slot, buffer or connection")
     func cancelledAtRandomPoints() async throws {
         let origin = try slowOrigin()
         let cancelled = Locked(0)
@@ -27,8 +27,8 @@ struct FetchCancellationTests {
             configuration.poolPerHost = 8
             configuration.receiveBuffers = 16
         } _: { fetcher in
-            // Any point from before the start to after the end of a fetch, however fast build and machine
-            // are.
+            // The range of cancellation delays adapts to the machine's speed, so that it covers a whole
+            // fetch.
             var microsecondsMax: UInt64 = 12_000
             for _ in 0..<40 {
                 let (span, finishedBefore) = (microsecondsMax, finished.value)
@@ -164,7 +164,7 @@ struct FetchCancellationTests {
         #expect(try connectionCount(toPort: origin.port) == 0)
     }
 
-    @Test("A shutdown waits until a leased response is released")
+    @Test("a fetcher's shutdown waits until the caller releases a response that borrows its buffers")
     func shutdownWithHeldResponse() async throws {
         let origin = try slowOrigin()
         let fetcher = try Fetcher(anyAddress())
@@ -174,7 +174,7 @@ struct FetchCancellationTests {
             let response = try await fetcher.fetch(FetchRequest(try WebURL(origin.url("/quick"))))
             hasResponse.set(true)
             _ = try await eventually { mayRelease.value }
-            // The bytes are still there, though the fetcher is being shut down.
+            // The body is still readable while the fetcher shuts down.
             return Fetched(response).body.count
         }
         #expect(try await eventually { hasResponse.value })
@@ -189,7 +189,7 @@ struct FetchCancellationTests {
         await shutdown.value
     }
 
-    @Test("Fetchers leave no descriptor and no thread behind, in a process of their own")
+    @Test("a fetcher that has shut down leaks no file descriptor and no thread")
     func nothingIsLeft() async throws {
         await #expect(processExitsWith: .success) {
             let origin = try ScriptedOrigin { request in

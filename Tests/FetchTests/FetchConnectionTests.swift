@@ -23,7 +23,7 @@ struct FetchConnectionTests {
     }
 
     @Test(
-        "a connection is not reused after a response that forbids it",
+        "a connection is not reused after Connection: close, HTTP/1.0 or surplus response bytes",
         arguments: [
             "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\nok",
             "HTTP/1.1 200 OK\r\nconnection: foo, Close\r\nContent-Length: 2\r\n\r\nok",
@@ -65,7 +65,7 @@ struct FetchConnectionTests {
         try await withFetcher { fetcher in
             for _ in 0..<20 { #expect(try await fetcher.get(origin.url("/")).text == "first") }
             do {
-                // A POST may have had its effect: it is not sent twice.
+                // The server may already have processed the POST, so it is not resent.
                 _ = try await fetcher.get(origin.url("/"), method: "POST", body: [1])
                 let posts = origin.requests.count { $0.method == "POST" }
                 #expect(posts == 1)
@@ -125,7 +125,7 @@ struct FetchConnectionTests {
         }
     }
 
-    @Test("fetches complete while more responses are held than there are receive buffers")
+    @Test("fetches complete although callers hold more responses than there are receive buffers")
     func heldResponses() async throws {
         let origin = try ScriptedOrigin { request in .html(request.target) }
         try await withFetcher { configuration in

@@ -217,7 +217,7 @@ struct FetchContentTests {
         }
     }
 
-    @Test("a server that never says 100 Continue gets the content after a second")
+    @Test("with Expect: 100-continue, the body is sent after a second if the server stays silent")
     func silent() async throws {
         try await with { fetcher, servers in
             var request = FetchRequest(try WebURL(servers.echo.url("/")), method: "POST")

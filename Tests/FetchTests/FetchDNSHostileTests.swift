@@ -107,7 +107,7 @@ struct FetchDNSHostileTests {
                 == "DNS_FAILED")
     }
 
-    @Test("A malformed response fails the lookup or is ignored")
+    @Test("a malformed DNS response fails the lookup or is ignored")
     func garbage() async throws {
         let origin = try origin()
         #expect(

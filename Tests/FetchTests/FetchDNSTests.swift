@@ -157,7 +157,7 @@ struct FetchDNSTests {
     }
 
     /// The origin listens on IPv4 only.
-    @Test("A lost reply to the A query is asked for again, though the AAAA query was answered")
+    @Test("a DNS A query whose response is lost is retried, even if the AAAA query succeeded")
     func lostIPv4() async throws {
         let origin = try origin()
         let asked = PlainLock(0)
@@ -177,7 +177,7 @@ struct FetchDNSTests {
         #expect(asked.withLock { $0 } == 2)
     }
 
-    @Test("An A record wins over NXDOMAIN for AAAA")
+    @Test("a host resolves by its A record even if its AAAA query returns NXDOMAIN")
     func noNameForIPv6() async throws {
         let origin = try origin()
         let server = try ScriptedDNS {
@@ -324,7 +324,7 @@ struct FetchDNSTests {
     func tenThousand() async throws {
         let server = try ScriptedDNS { _ in .noName(ttl: 60) }
         try await withDNS([server.address]) { configuration in
-            // Of so many datagrams some may be lost on a busy machine.
+            // A busy machine may drop some of these datagrams, so the lookups get more attempts.
             configuration.dnsTimeoutMs = 3_000
             configuration.dnsTries = 8
             configuration.connectTimeoutMs = 100_000

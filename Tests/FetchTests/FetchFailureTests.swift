@@ -143,7 +143,7 @@ struct FetchFailureTests {
         }
     }
 
-    @Test("A slow response that meets its deadlines arrives complete")
+    @Test("a response that trickles in within its timeouts arrives complete")
     func slowButInTime() async throws {
         let origin = try ScriptedOrigin { _ in
             .dripping(
@@ -185,7 +185,9 @@ struct FetchFailureTests {
         }
     }
 
-    @Test("A head beyond the limit ends the fetch early", arguments: [1_024, 65_536])
+    @Test(
+        "response headers over the size limit fail the fetch with a protocol error",
+        arguments: [1_024, 65_536])
     func headLimit(limit: Int) async throws {
         let filler = String(repeating: "x", count: 400)
         let fields = { (bytes: Int) in (0..<bytes / 410).map { ("X-\($0)", filler) } }
@@ -318,7 +320,7 @@ struct FetchFailureTests {
         }
     }
 
-    @Test("Random response bytes give an error or a response")
+    @Test("random bytes from a server give a fetch error or a response, never a crash")
     func randomAnswers() async throws {
         // A fixed seed: the same bytes in every run.
         let origin = try ScriptedOrigin { request in

@@ -51,7 +51,7 @@ struct FetchHTTP2Tests {
         }
     }
 
-    @Test("every kind of response arrives over one HTTP/2 connection")
+    @Test("responses of varied size and encoding all arrive over one HTTP/2 connection")
     func answers() async throws {
         let server = try await onThread { try Server() }
         try await withFetcher {
@@ -78,7 +78,7 @@ struct FetchHTTP2Tests {
         #expect(log.allSatisfy { $0.request.hasSuffix("HTTP/2.0") })
     }
 
-    @Test("HTTP/2 streams that wait for body memory do not deadlock")
+    @Test("concurrent HTTP/2 downloads that exceed the memory budget do not deadlock")
     func sharesMemory() async throws {
         let server = try await onThread { try Server() }
         try await withFetcher {

@@ -82,7 +82,9 @@ struct FetchHTTPTypesTests {
         #expect(response.httpFields == head.headerFields)
     }
 
-    @Test("swift-http-types work with copied, leased and streamed responses", .needsRing)
+    @Test(
+        "swift-http-types requests and responses work with copying, zero-copy and streamed fetches",
+        .needsRing)
     func throughFetcher() async throws {
         let origin = try ScriptedOrigin { request in
             .response(

@@ -6,7 +6,7 @@ import Testing
 @Suite("Lenient responses", .needsRing, .timeLimit(.minutes(10)))
 struct FetchLeniencyTests {
     @Test(
-        "header values are readable after hundreds of fields, and redirect targets keep their bytes",
+        "response headers are readable after hundreds of others, and Location loses no raw bytes",
         arguments: [0, 400])
     func values(after count: Int) async throws {
         let rows: [(name: String, sent: [UInt8], read: String?)] = [
@@ -29,7 +29,7 @@ struct FetchLeniencyTests {
     }
 
     @Test(
-        "a compressed body that is cut is complete only if no more than its trailer is missing",
+        "a truncated gzip or deflate body is accepted only if just its trailer is missing",
         arguments: ["gzip", "deflate"])
     func cutBodies(coding: String) async throws {
         let plain = Array((0..<80).map { "\($0 * $0) " }.joined().utf8)
@@ -63,7 +63,7 @@ struct FetchLeniencyTests {
         }
     }
 
-    @Test("only large, successful media responses are skipped")
+    @Test("with mediaBytesMax, only the bodies of large, successful media responses are skipped")
     func media() async throws {
         let rows: [(type: String, status: Int, size: Int, hasLength: Bool, read: Int)] = [
             ("video/mp4", 200, 101, true, 0), ("Application/PDF; a=b", 200, 500, true, 0),

@@ -7,7 +7,7 @@ import Testing
 
 @Suite("Fetches in numbers", .needsRing, .serialized, .timeLimit(.minutes(10)))
 struct FetchLoadTests {
-    @Test("One loop has 1,000 fetches in flight at once")
+    @Test("one I/O thread can have 1,000 fetches in flight at once")
     func thousandAtOnce() async throws {
         // The origin responds only after all requests have arrived.
         let origin = try ScriptedOrigin { request in [.awaitRequests(1_000)] + .html(request.target) }
@@ -29,7 +29,7 @@ struct FetchLoadTests {
         #expect(origin.counts.openMax == 1_000)
     }
 
-    @Test("2,000 fetches from nginx succeed on two loops, 100 at a time")
+    @Test("2,000 fetches from nginx succeed on two I/O threads, 100 at a time")
     func manyThroughLoops() async throws {
         let directory = try TemporaryDirectory()
         let files = 20
@@ -85,7 +85,7 @@ struct FetchLoadTests {
     @Test("A 50 MB body arrives complete when the size limit is raised", arguments: [false, true])
     func largeBody(isChunked: Bool) async throws {
         let length = 50_000_000
-        // A pattern whose period fits no buffer's length.
+        // The pattern's length is prime, so it does not align with any buffer size.
         let pattern = (0..<10_007).map { UInt8(truncatingIfNeeded: $0 ^ $0 >> 8) }
         let chunk =
             Array("186a0\r\n".utf8) + (0..<100_000).map { pattern[$0 % pattern.count] } + Array("\r\n".utf8)
@@ -115,7 +115,7 @@ struct FetchLoadTests {
         }
     }
 
-    @Test("A batch reports each fetch's tag once, on success or failure")
+    @Test("a batch of fetches reports each one's completion once, on success or failure")
     func batch() async throws {
         let refused = try RefusedPort()
         let origin = try ScriptedOrigin { request in
@@ -159,7 +159,7 @@ struct FetchLoadTests {
         }
     }
 
-    @Test("Timers and posted work run on the loop, in order")
+    @Test("an I/O loop runs posted jobs and timers on its own thread, in order")
     func loopWork() async throws {
         try await withFetcher { fetcher in
             let loop = fetcher.loops[0]

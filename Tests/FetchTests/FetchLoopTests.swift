@@ -7,7 +7,7 @@ import Testing
 
 @Suite("A ring loop", .needsRing)
 struct FetchLoopTests {
-    @Test("a loop reports a sent request before its response, and never an unsent one")
+    @Test("a fetch's on-sent callback runs before the response, and never for an unsent request")
     func requestedIsTold() async throws {
         let origin = try ScriptedOrigin { request in
             request.target == "/hold" ? [.hold] : .html("ok")
@@ -36,7 +36,7 @@ struct FetchLoopTests {
         }
     }
 
-    @Test("a loop holds no resources after many fetches with mixed outcomes")
+    @Test("an I/O loop holds no fetches or buffers after many successful and failed fetches")
     func nothingIsHeld() async throws {
         let origin = try ScriptedOrigin { request in
             switch request.target {
@@ -67,7 +67,7 @@ struct FetchLoopTests {
         }
     }
 
-    @Test("a shutdown ends a batch, whatever phase its fetches are in")
+    @Test("a fetcher's shutdown cancels every fetch of a running batch")
     func shutdownEndsBatch() async throws {
         let origin = try ScriptedOrigin { _ in [.hold] }
         let fetcher = try Fetcher(anyAddress())

@@ -114,7 +114,7 @@ struct FetchProxyHostileTests {
 
     // MARK: Requests to the proxy
 
-    @Test("An HTTP proxy gets the absolute form and its own credentials, and serves many origins")
+    @Test("an HTTP proxy gets absolute URLs and its credentials, over connections shared by origins")
     func forward() async throws {
         let proxy = try ScriptedOrigin {
             .html("\($0.target) for \($0.header("proxy-authorization") ?? "all")")
@@ -161,7 +161,7 @@ struct FetchProxyHostileTests {
         }
     }
 
-    @Test("A request cannot bring credentials for a proxy")
+    @Test("a request with its own Proxy-Authorization header is refused")
     func smuggledCredentials() async throws {
         let origin = try ScriptedOrigin { _ in .html("ok") }
         try await withFetcher { fetcher in
@@ -198,7 +198,7 @@ struct FetchProxyHostileTests {
     // MARK: Address policy
 
     @Test(
-        "Private addresses are refused before a proxy hears of them, trusted or not",
+        "a private target address is refused before any proxy is contacted, even a trusted one",
         arguments: ["http", "https"], ["127.0.0.1", "[::1]", "10.0.0.1", "localhost"])
     func blocked(scheme: String, host: String) async throws {
         let proxy = try ScriptedOrigin { _ in .html("secret") }
@@ -207,7 +207,7 @@ struct FetchProxyHostileTests {
         } _: { fetcher in
             for kind in ["http", "socks5", "socks5h"] {
                 let place = "\(kind)://127.0.0.1:\(proxy.port)"
-                // A trusted proxy looks up names itself, so that only addresses are refused here.
+                // A trusted proxy resolves names itself, so only IP addresses can be refused for it.
                 for isTrusted in host == "localhost" ? [false] : [false, true] {
                     let error = try await error(fetcher, "\(scheme)://\(host)/", place, isTrusted: isTrusted)
                     #expect(error?.kind == .blocked, "\(place): \(String(describing: error))")
@@ -217,7 +217,7 @@ struct FetchProxyHostileTests {
         }
     }
 
-    @Test("A trusted proxy receives the host name to resolve")
+    @Test("a trusted proxy is sent the host name, which is not resolved locally")
     func trusted() async throws {
         let proxy = try ScriptedOrigin { request in
             request.method == "CONNECT" ? .response(403) : .html(request.target)

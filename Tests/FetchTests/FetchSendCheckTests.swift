@@ -5,7 +5,9 @@ import Testing
 @Suite("Fetch: the check before a request is written", .needsRing, .timeLimit(.minutes(5)))
 struct FetchSendCheckTests {
     @Test(arguments: [0, 1])
-    func `a refused request never reaches its connection`(earlierRequests: Int) async throws {
+    func `a request is cancelled without being sent when its maySend check returns false`(
+        earlierRequests: Int
+    ) async throws {
         let origin = try ScriptedOrigin(["/": [.text("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")]])
         defer { origin.stop() }
         try await withFetcher { fetcher in

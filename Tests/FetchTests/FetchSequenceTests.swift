@@ -88,7 +88,7 @@ struct FetchSequenceTests {
         return error.kind == .config && !error.isRetryable && error.message.contains("reader")
     }
 
-    @Test("an aborted body sequence throws, and a dropped one ends its fetch")
+    @Test("iterating over a truncated response body throws, and stopping early closes the connection")
     func ends() async throws {
         let origin = try origin()
         try await withFetcher { fetcher in
@@ -114,7 +114,7 @@ struct FetchSequenceTests {
     @Test("an AsyncSequence is sent as a request body, with or without a length")
     func upload() async throws {
         let echo = try origin()
-        // nginx takes chunks from the fetcher, and hands on a body with a length.
+        // nginx accepts the fetcher's chunked body, and forwards it with a Content-Length.
         let site = NginxSite.Source.directives(
             "location / { proxy_pass http://127.0.0.1:\(echo.port); proxy_http_version 1.1; }")
         let nginx = try await onThread { try NginxServer([NginxSite(site)]) }
@@ -128,7 +128,7 @@ struct FetchSequenceTests {
                 request.content = FetchContent(length: length, pieces)
                 let response = try await fetcher.response(for: request)
                 #expect(response.text == "abcdef")
-                // The sequence is over.
+                // The sequence is now consumed, so a second request cannot send the declared length.
                 if length != nil {
                     await #expect(throws: FetchError.self) { try await fetcher.response(for: request) }
                 }

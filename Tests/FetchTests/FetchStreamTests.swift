@@ -84,7 +84,7 @@ struct FetchStreamTests {
     }
 
     @Test(
-        "an unread stream applies backpressure to its server, and blocks no other fetch",
+        "an unread response stream applies backpressure to its server, and blocks no other fetch",
         arguments: [false, true])
     func backpressure(http2: Bool) async throws {
         let server = try await server()
@@ -157,7 +157,7 @@ struct FetchStreamTests {
         }
     }
 
-    @Test("streams decode and truncate bodies, and report failures")
+    @Test("a streamed fetch decompresses its body, truncates it at the size limit and reports failures")
     func kinds() async throws {
         let server = try await server()
         try await withFetcher {
@@ -240,7 +240,7 @@ struct FetchStreamTests {
         }
     }
 
-    @Test("a stream that is cancelled on its loop before it starts sends nothing")
+    @Test("a streamed fetch that is cancelled as it starts throws a cancellation error")
     func cancelledEarly() async throws {
         let origin = try ScriptedOrigin { _ in [.hold] }
         try await withFetcher {

@@ -77,7 +77,7 @@ struct FetchTLSPeerTests {
         #expect(try await renegotiating.report.value.alert == noRenegotiation)
     }
 
-    @Test("a missing intermediate certificate is named, and an unknown root is not called one")
+    @Test("a TLS error distinguishes a missing intermediate certificate from an unknown root")
     func missingIntermediate() async throws {
         let authority = try await onThread { try TestAuthority() }
         let otherRoot = try await onThread { try TestCertificates.shared().caPath }
@@ -199,7 +199,7 @@ struct FetchTLSPeerTests {
         #expect(report.done > 100 && report.done < .max && !report.answered)
     }
 
-    @Test("a server whose certificate is refused gets the matching alert (RFC 8446, section 6.2)")
+    @Test("the fetcher sends the matching TLS alert when it refuses a certificate (RFC 8446, section 6.2)")
     func alerts() async throws {
         let certificates = try await onThread { try TestCertificates.shared() }
         let cases: [(certificate: TestCertificate, code: String, alert: Int32)] = try await onThread {

@@ -10,7 +10,7 @@ struct FetchTLSSessionTests {
     }
 
     @Test(
-        "A new connection resumes the session of an earlier one",
+        "a new TLS connection resumes the session of an earlier one to the same host",
         arguments: [
             (["-tls1_3"], "1.3", 2), (["-tls1_2"], "1.2", 2), (["-tls1_2", "-no_ticket"], "1.2", 2),
             (["-tls1_3", "-num_tickets", "0"], "1.3", 0),
@@ -116,7 +116,7 @@ struct FetchTLSSessionTests {
     func garbage() async throws {
         let hello: [UInt8] = [0x16, 3, 3, 0, 4, 2, 0xff, 0xff, 0xff]
         let warning: [UInt8] = [0x15, 3, 3, 0, 2, 1, 90]
-        // Handshake records that belong to one message of 65,535 bytes, and more of them.
+        // A handshake record with 4 KiB of a longer message.
         let part: [UInt8] = [0x16, 3, 3, 0x10, 0] + [UInt8](repeating: 0, count: 4_096)
         let starts: [Script] = [
             [.send([0x16, 3, 3]), .close],

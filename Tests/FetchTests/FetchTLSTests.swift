@@ -44,7 +44,7 @@ struct FetchTLSTests {
         }
     }
 
-    @Test("every kind of body arrives over one TLS connection with a trusted certificate")
+    @Test("responses of varied size and encoding all arrive over one verified TLS connection")
     func trusted() async throws {
         let servers = try await onThread { try Servers() }
         try await withFetcher { configuration in
@@ -203,7 +203,7 @@ struct FetchTLSTests {
         }
     }
 
-    @Test("Servers that speak no TLS, or stop in the middle, are tls or reset errors")
+    @Test("an HTTPS fetch from a server with a missing or broken handshake gives a TLS or reset error")
     func noTLS() async throws {
         let starts: [Script] = [
             [.text("HTTP/1.1 400 Bad Request\r\n\r\n"), .close],
@@ -239,7 +239,7 @@ struct FetchTLSTests {
         }
     }
 
-    @Test("100 concurrent TLS fetches succeed on two loops")
+    @Test("100 concurrent TLS fetches succeed on two I/O threads")
     func manyAtOnce() async throws {
         let servers = try await onThread { try Servers() }
         try await withFetcher(loops: 2) { configuration in

@@ -43,7 +43,7 @@ struct FetchWindowTests {
 
     @Test("A bandwidth cap delays fetches without making them time out")
     func cap() async throws {
-        // Filling it in the handler would count against the timeout.
+        // The body is built here, because building it in the handler would count against the timeout.
         let body = [UInt8](repeating: 7, count: 1_500_000)
         let origin = try ScriptedOrigin { _ in .response(body: body) }
         try await withWindow(FetchWindow(maxBytesPerS: 500_000)) { fetcher in

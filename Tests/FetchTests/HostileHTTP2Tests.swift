@@ -118,7 +118,7 @@ struct HostileHTTP2Tests {
     }
 
     @Test(
-        "a paced request is not resent, but its retry uses HTTP/1.1",
+        "with automatic resends off, an HTTP/2 protocol error is retryable, and the retry uses HTTP/1.1",
         arguments: ["upper-case", "bad-hpack", "needs-http1"])
     func pacedFallback(_ behaviour: String) async throws {
         let (origin, caPath, _) = try await Self.origin.value
@@ -134,7 +134,7 @@ struct HostileHTTP2Tests {
         }
     }
 
-    @Test("a large media stream ends after its headers")
+    @Test("an HTTP/2 media response over mediaBytesMax is cut off after its headers")
     func skippedMedia() async throws {
         let (origin, caPath, _) = try await Self.origin.value
         try await withFetcher {
@@ -147,7 +147,7 @@ struct HostileHTTP2Tests {
         }
     }
 
-    @Test("a request that maySend refuses leaves its HTTP/2 connection usable")
+    @Test("a request cancelled by its maySend check leaves its HTTP/2 connection usable")
     func refusedSend() async throws {
         let (_, caPath, good) = try await Self.origin.value
         try await withFetcher {

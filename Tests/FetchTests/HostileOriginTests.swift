@@ -128,14 +128,14 @@ struct HostileOriginTests {
     }
 
     @Test(
-        "each hostile server gives its expected result, blocks no good host and leaks nothing",
+        "a fetch from each hostile server ends as expected, blocks no other host and leaks nothing",
         arguments: HostileTables.all.filter { !$0.isTimed })
     func alone(_ behaviour: HostileBehaviour) async throws {
         try await Self.run([behaviour], .whole, isTimed: false)
     }
 
     @Test(
-        "concurrent fetches from stalled servers each end with their phase's timeout",
+        "fetches from servers that stall at different stages each end with that stage's timeout",
         arguments: Reading.allCases)
     fileprivate func stalls(_ reading: Reading) async throws {
         let stalls = HostileTables.all.filter(\.isTimed)
@@ -143,7 +143,7 @@ struct HostileOriginTests {
     }
 
     @Test(
-        "hostile servers that do not stall give their expected results concurrently",
+        "concurrent fetches from hostile servers that do not stall each end as expected",
         arguments: Reading.allCases)
     fileprivate func together(_ reading: Reading) async throws {
         try await Self.run(HostileTables.all.filter { !$0.isTimed }, reading, isTimed: false)

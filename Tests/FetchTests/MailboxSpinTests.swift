@@ -3,7 +3,7 @@ import MocraFastPath
 import Testing
 
 @Suite struct MailboxSpinTests {
-    @Test("a loop woken only by sockets never spins on its mailbox")
+    @Test("an I/O loop woken only by sockets never busy-polls for messages from other threads")
     func aLoopThatWaitsForItsSocketsNeverLooks() {
         var lookout = MailboxSpin()
         #expect(!lookout.isDue)
@@ -11,7 +11,7 @@ import Testing
         #expect(!lookout.isDue)
     }
 
-    @Test("a loop woken by mail spins on its mailbox until something else wakes it")
+    @Test("an I/O loop woken by another thread's message busy-polls for more until a socket wakes it")
     func mailThatWokeTheLoopIsLookedForUntilSomethingElseWakesIt() {
         var lookout = MailboxSpin()
         lookout.woke(byMail: true)
@@ -25,7 +25,7 @@ import Testing
         #expect(lookout.isDue)
     }
 
-    @Test("mailbox spins that find nothing back off exponentially")
+    @Test("an I/O loop's busy-polling for messages backs off exponentially while it finds none")
     func looksInVainBecomeRare() {
         var lookout = MailboxSpin()
         var looks: [Int] = []
@@ -56,7 +56,7 @@ import Testing
 
     /// A 50% hit rate is not worth spinning for. A task that fetches sequentially causes it: the task
     /// releases a response, sends its next request at once, and is then silent.
-    @Test("mailbox spins back off when only half of them find mail")
+    @Test("an I/O loop's busy-polling for messages backs off if only half of the polls find one")
     func looksThatPayOnlyNowAndThenBecomeRareAsWell() {
         var lookout = MailboxSpin()
         var inVain = 0

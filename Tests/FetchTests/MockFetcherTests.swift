@@ -38,7 +38,7 @@ struct MockFetcherTests {
         }
     }
 
-    @Test("the mock returns scripted responses and errors in order, and records requests")
+    @Test("MockFetcher returns scripted responses and errors in order, and records requests")
     func order() async throws {
         let mock = MockFetcher()
         try mock.on(Self.url, .failure(.reset), .text("one"))
@@ -46,14 +46,14 @@ struct MockFetcherTests {
         let service = Retrying(fetcher: mock)
         #expect(try await service.text(Self.url) == "one")
         #expect(mock.unusedAnswers == ["1 × GET \(Self.url)"])
-        // The fragment is not sent, so it does not count.
+        // The fragment is not sent, so matching ignores it.
         #expect(try await service.text(Self.url + "#part") == "two")
         #expect(mock.unusedAnswers.isEmpty)
         #expect(mock.requests.map(\.request.url.href) == [Self.url, Self.url, Self.url + "#part"])
         #expect(mock.unexpectedRequests.isEmpty)
     }
 
-    @Test("the mock matches method and URL, and lists its routes for an unmatched request")
+    @Test("MockFetcher matches by method and URL, and its error for other requests lists its routes")
     func unexpected() async throws {
         let told = Locked<[String]>([])
         let mock = MockFetcher { request in told.update { $0.append(request.url.href) } }
@@ -78,7 +78,7 @@ struct MockFetcherTests {
                 == "MockFetcher has no response left for POST \(Self.url): no responses are registered")
     }
 
-    @Test("the mock repeats its fallback response once the scripted ones are used up")
+    @Test("MockFetcher repeats its fallback response once the scripted ones are used up")
     func always() async throws {
         let mock = MockFetcher()
         try mock.always(Self.url, .text("later"))
@@ -88,7 +88,7 @@ struct MockFetcherTests {
         #expect(throws: URLError.self) { try mock.on("no URL", .response()) }
     }
 
-    @Test("the mock omits a HEAD body, truncates at the limit, and keeps headers")
+    @Test("MockFetcher omits a HEAD response's body, truncates at the size limit, and keeps headers")
     func shape() async throws {
         let mock = MockFetcher()
         let answer = MockAnswer.text("0123456789", status: 404, headers: [HeaderField("Set-Cookie", "a=1")])
@@ -106,7 +106,7 @@ struct MockFetcherTests {
         #expect(try await mock.response(for: request).body.isEmpty)
     }
 
-    @Test("the mock can compute a response from the request, and reads streamed bodies")
+    @Test("MockFetcher can compute a response from the request, and reads streamed request bodies")
     func made() async throws {
         let mock = MockFetcher()
         try mock.always(
@@ -130,7 +130,7 @@ struct MockFetcherTests {
         #expect(mock.requests.count == 2)
     }
 
-    @Test("a task cancelled while the mock reads its request body throws")
+    @Test("MockFetcher throws if the task is cancelled while it reads the request body")
     func cancelledContent() async throws {
         for endsQuietly in [true, false] {
             let mock = MockFetcher()
@@ -156,7 +156,7 @@ struct MockFetcherTests {
         }
     }
 
-    @Test("the mock refuses invalid requests with the real fetcher's messages", .needsRing)
+    @Test("MockFetcher refuses invalid requests with the same errors as the real fetcher", .needsRing)
     func refuses() async throws {
         let url = try WebURL("http://127.0.0.1:9/")
         var both = FetchRequest(url, method: "PUT", body: [1])
@@ -184,7 +184,7 @@ struct MockFetcherTests {
         #expect(mock.requests.isEmpty)
     }
 
-    @Test("each scripted error kind has a code, and the real fetcher's retryability")
+    @Test("a mock fetch error of each kind has a code, and is retryable only if the real one is")
     func scriptedErrors() {
         for kind in FetchErrorKind.allCases {
             let error = FetchError(scripted: kind)
@@ -241,11 +241,11 @@ struct MockTimeTests {
         clock.advance(by: .seconds(2))
         var kinds: [FetchErrorKind?] = []
         for task in tasks { kinds.append(await task.value) }
-        // One was five seconds late, the other one just in time.
+        // The five-second response times out, and the two-second one arrives just in time.
         #expect(Set(kinds) == [.timeoutTotal, nil])
     }
 
-    @Test("the mock throws for a task cancelled before or during its delay")
+    @Test("MockFetcher throws if the task is cancelled before or during a delayed response")
     func cancelled() async throws {
         let clock = ManualClock()
         let mock = MockFetcher(clock: clock)
@@ -269,7 +269,7 @@ struct MockTimeTests {
         #expect(mock.requests.count == 1)
     }
 
-    @Test("the manual clock wakes all due sleepers, and forgets cancelled ones")
+    @Test("advancing ManualClock wakes every task that is due, and cancelled sleeps throw")
     func clock() async throws {
         let clock = ManualClock()
         let woken = Locked<[Int]>([])
@@ -299,12 +299,12 @@ struct MockTimeTests {
         for task in tasks { try await task.value }
         #expect(Set(woken.value) == [1, 2, 3])
         #expect(clock.now.offset == .seconds(3))
-        // Neither in the past nor now is there anything to wait for.
+        // A sleep until the current time returns at once.
         // tidy: allow sleep because this clock moves by hand.
         try await clock.sleep(until: ManualClock.Instant(offset: .seconds(3)))
     }
 
-    @Test("cancellation ends a wait for the manual clock's sleepers")
+    @Test("cancellation ends a wait for tasks to start sleeping on ManualClock")
     func noSleepers() async throws {
         let clock = ManualClock()
         for isEarly in [true, false] {
@@ -320,7 +320,7 @@ struct MockTimeTests {
         }
     }
 
-    @Test("concurrent requests to the mock get each scripted response exactly once")
+    @Test("concurrent requests to MockFetcher get each scripted response exactly once")
     func concurrent() async throws {
         let mock = MockFetcher()
         for index in 0..<500 { try mock.on(Self.url, .text("\(index)")) }

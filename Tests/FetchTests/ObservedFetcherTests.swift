@@ -66,7 +66,7 @@ struct ObservedFetcherTests {
         #expect(quiet.entries.isEmpty)
     }
 
-    @Test("requests, errors and bytes are counted under the specified metric names")
+    @Test("ObservedFetcher counts requests, errors and bytes under the expected metric names")
     func metrics() async throws {
         let system = TestMetrics()
         let metrics = FetchMetrics(dimensions: [("client", "one")], factory: system)
@@ -88,7 +88,7 @@ struct ObservedFetcherTests {
         #expect(system.counterTotal(label: requests) == 2)
     }
 
-    @Test("a streamed fetch is logged and counted when its head arrives", .needsRing)
+    @Test("a streamed fetch is logged and counted in metrics when its headers arrive", .needsRing)
     func streams() async throws {
         let origin = try ScriptedOrigin { _ in Script.response(body: Array("streamed".utf8)) }
         let (handler, system) = (InMemoryLogHandler(), TestMetrics())
@@ -142,7 +142,7 @@ struct ObservedFetcherTests {
         #expect(try nanoseconds("tls").isEmpty && nanoseconds("connect").isEmpty)
     }
 
-    @Test("each kind of fetch error is counted under its own label")
+    @Test("each kind of fetch error is counted under its own metric label")
     func everyKind() throws {
         let system = TestMetrics()
         let metrics = FetchMetrics(factory: system)
@@ -199,7 +199,7 @@ struct ObservedFetcherTests {
         #expect(tracer.finishedSpans.count == 1)
     }
 
-    @Test("an observed real fetcher sends trace headers for copied and leased fetches", .needsRing)
+    @Test("ObservedFetcher sends trace headers for both copying and zero-copy fetches", .needsRing)
     func realFetcher() async throws {
         let origin = try ScriptedOrigin { _ in .html("ok") }
         let refused = try RefusedPort()
@@ -262,7 +262,8 @@ struct ObservedFetcherTests {
 
     /// Copying the 16-byte name Content-Encoding would allocate, so one case has that header.
     @Test(
-        "without a backend, ObservedFetcher adds no allocations to a leased fetch", .needsRing,
+        "without a metrics or trace backend, ObservedFetcher adds no allocations to a zero-copy fetch",
+        .needsRing,
         .enabled(if: mocra_allocation_count_available(), "a sanitizer owns the allocator"),
         arguments: [nil, "gzip"])
     func leaseWithoutListeners(encoding: String?) async throws {

@@ -273,7 +273,7 @@ struct RealServerTests {
         }
     }
 
-    @Test("HAProxy's own 503, 400 and 408, its silent close and its stall are reported")
+    @Test("the fetcher reports HAProxy's 503, 400 and 408 responses, dropped connections and stalls")
     func haproxyRefuses() async throws {
         let refused = try RefusedPort()
         let server = refused.port

@@ -79,7 +79,7 @@ struct RequestFramingTests {
         }
     }
 
-    @Test("after a shutdown, posted jobs still run serially and fetches fail with CLOSED")
+    @Test("after a fetcher's shutdown, jobs posted to its loop still run and fetches fail with CLOSED")
     func afterTheEnd() async throws {
         let fetcher = try Fetcher(anyAddress())
         let loop = fetcher.loops[0]

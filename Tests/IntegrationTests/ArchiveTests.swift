@@ -44,7 +44,7 @@ struct ArchiveTests {
     }
 
     @Test(
-        "other tools can read the archive of a real site, and its replay gives the same items",
+        "other tools can read a crawl's WARC archive, and replaying it gives the same items",
         arguments: TestSize.first(1, of: ["1MB", nil] as [String?]))
     func documentation(rotate: String?) async throws {
         // With gzip, the stored bodies differ from the bytes on the wire.

@@ -37,7 +37,7 @@ struct BackupTests {
         return result.standardOutput
     }
 
-    @Test("backups of a running node are complete, and a node resumes from each")
+    @Test("each backup of a running node can be restored, and its run then completes without loss")
     func live() async throws {
         let folder = try TemporaryDirectory(prefix: "mocra-backup")
         let origin = try Self.site(400)
@@ -206,7 +206,7 @@ struct BackupTests {
     }
 
     @Test(
-        "backups share item files, and verify finds a changed byte in an archive or a run record"
+        "backups hard-link unchanged item files, and mocra verify finds damage to WARC and run files"
     )
     func nodeFiles() async throws {
         let folder = try TemporaryDirectory(prefix: "mocra-backup")

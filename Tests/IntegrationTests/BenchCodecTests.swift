@@ -72,7 +72,7 @@ struct BenchCodecTests {
         expectOneClearLine(result, mentions: [word])
     }
 
-    @Test("A library that cannot be compiled is named with what is missing")
+    @Test("the codec benchmark names the missing compiler when it cannot build msgpack-c's benchmark")
     func namesMissingCompiler() async throws {
         let folder = TestData.packageRoot + "/perf/peers"
         let result = try await bench(

@@ -195,7 +195,7 @@ struct BenchCommandTests {
         #expect(try server.nginx.accessLog().allSatisfy { $0.request.hasSuffix("HTTP/2.0") })
     }
 
-    @Test("--http1 keeps to HTTP/1.1 where HTTP/2 is offered")
+    @Test("the fetch benchmark with --http1 uses HTTP/1.1 even if the server offers HTTP/2")
     func keepsToHTTP1() async throws {
         let server = try Server()
         let result = try await bench([
@@ -234,7 +234,9 @@ struct BenchCommandTests {
         #expect(found.bytes < found.requests * Self.text.utf8.count / 2)
     }
 
-    @Test("--idle holds plain and TLS connections open, and reports the cost of each", arguments: [0, 1])
+    @Test(
+        "the fetch benchmark with --idle holds connections open and reports memory per connection",
+        arguments: [0, 1])
     func holdsIdle(site: Int) async throws {
         let server = try Server()
         let result = try await bench([
@@ -282,7 +284,7 @@ struct BenchCommandTests {
     }
 
     @Test(
-        "A missing benchmark peer is reported with the package to install",
+        "the fetch benchmark names the package to install when a tool to compare with is missing",
         arguments: [
             ("wrk", "wrk"), ("h2load", "nghttp2-client"), ("curl", "gcc"),
         ])
@@ -297,7 +299,7 @@ struct BenchCommandTests {
         expectOneClearLine(result, mentions: [peer, package])
     }
 
-    @Test("A folder that lacks a benchmark peer's source is reported")
+    @Test("the fetch benchmark reports a --peer-folder that lacks the curl benchmark's source")
     func namesMissingSource() async throws {
         let result = try await bench([
             "--url", "http://127.0.0.1/", "--against", "curl", "--peer-folder", "/nonexistent",
@@ -306,7 +308,7 @@ struct BenchCommandTests {
         expectOneClearLine(result, mentions: ["/nonexistent/curl_multi.c", "--peer-folder"])
     }
 
-    @Test("--against runs every peer in every round, and prints the ratios")
+    @Test("the fetch benchmark with --against also runs wrk, h2load and curl, and prints the ratios")
     func compares() async throws {
         let server = try Server()
         let peers = ["wrk", "h2load", "curl"]
@@ -323,7 +325,7 @@ struct BenchCommandTests {
             #expect(
                 peer.ratioLow > 0 && peer.ratioLow <= peer.ratio && peer.ratio <= peer.ratioHigh, "\(peer)")
         }
-        // Two rounds of four clients with three connections each, and the first request of two of them.
+        // Two rounds of four clients, with three connections each.
         #expect(try server.requestsByConnection(0).count == 2 * 4 * 3)
     }
 }

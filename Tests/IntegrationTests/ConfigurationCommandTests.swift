@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Configuration files on the command line")
 struct ConfigurationCommandTests {
-    @Test("a configuration file can be checked, shown with its sources, and used by a crawl")
+    @Test("a configuration file can be validated, shown with each value's origin, and used by a crawl")
     func file() async throws {
         let origin = try ScriptedOrigin { request in
             request.target == "/"

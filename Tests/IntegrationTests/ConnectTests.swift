@@ -78,7 +78,7 @@ struct SeveralAddressesTests {
         #expect(silent.standardError.contains("timeout_connect"))
     }
 
-    @Test("only addresses that the policy allows are connected to")
+    @Test("mocra fetch does not connect to a host name that resolves to a blocked private address")
     func policy() async throws {
         let origin = try ScriptedOrigin { _ in .html("secret") }
         let result = try await OtherHosts.run(
@@ -190,7 +190,8 @@ struct FetchProxyOptionTests {
         #expect(excepted.standardOutput == "direct")
     }
 
-    @Test func scrapeUsesTheProxyOfTheEnvironment() async throws {
+    @Test("mocra scrape uses the proxy in http_proxy, and refuses an invalid one")
+    func scrapeUsesTheProxyOfTheEnvironment() async throws {
         let proxy = try ScriptedOrigin { _ in .html("<p>proxied</p>") }
         let origin = try ScriptedOrigin { _ in .html("<p>direct</p>") }
         let command = ["scrape", origin.url("/"), "--allow-private", "--whole-page"]

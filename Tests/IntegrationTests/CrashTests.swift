@@ -19,7 +19,7 @@ struct CrashTests {
         try await CrashHarness(plan).run()
     }
 
-    @Test("a killed crawl finds every page even if its last writes are torn")
+    @Test("a killed crawl still finds every page when the end of its write-ahead log is cut off")
     func torn() async throws {
         let plan = CrashPlan(
             pages: Self.pages / 4, kills: Self.kills, seed: Self.seed, delayMs: 5, cutsLogs: true,

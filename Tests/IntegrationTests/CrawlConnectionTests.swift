@@ -16,7 +16,7 @@ struct CrawlConnectionTests {
         }
     }
 
-    @Test("search domains apply to the host of a seed, but not to other hosts that it links to")
+    @Test("DNS search domains apply to a seed's host, but not to other hosts that it links to")
     func seeds() async throws {
         let dns = try nameServer()
         let other = try ScriptedOrigin { _ in .html("internal") }
@@ -34,7 +34,7 @@ struct CrawlConnectionTests {
         #expect(other.requests.isEmpty)
     }
 
-    @Test("search domains apply to a proxy, in the order that ndots sets")
+    @Test("DNS search domains apply to a proxy's host name, in the order that ndots sets")
     func proxy() async throws {
         let dns = try nameServer()
         let proxy = try ScriptedOrigin { _ in .html("proxied") }

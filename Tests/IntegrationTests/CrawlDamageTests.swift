@@ -36,7 +36,7 @@ struct CrawlDamageTests {
                 try FileManager.default.copyItem(atPath: kept, toPath: crawl.state)
                 try Data(output).write(to: URL(fileURLWithPath: crawl.output))
                 var bytes = try readBytes(crawl.store + "/" + name)
-                // A log that was just made is empty.
+                // A newly created log file is empty, and has no byte to damage.
                 if !bytes.isEmpty {
                     bytes[Int.random(in: bytes.indices, using: &random)] ^= 0xff
                     try Data(bytes).write(to: URL(fileURLWithPath: crawl.store + "/" + name))
@@ -148,7 +148,7 @@ struct CrawlDamageTests {
             "crawl", origin.url(), "-o", disk + "/items.jsonl", "--state", disk + "/state", "--allow-private",
             "--delay", "1", "--concurrency", "4", "--quiet", "--json", "--disk-reserve", "32Mi",
         ]
-        // The copy is made once mocra has ended, in its namespace.
+        // The script copies the items out of the mount namespace after mocra exits.
         let script = """
             mount -t tmpfs -o size=256m none "$DISK"
             code=0; "$MOCRA" "$@" || code=$?

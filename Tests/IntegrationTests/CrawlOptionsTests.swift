@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Options of crawl", .sharesMachine)
 struct CrawlOptionsTests {
-    @Test("--from reads a file or standard input")
+    @Test("mocra crawl --from reads seed URLs from a file or standard input")
     func startsFromList() async throws {
         let origin = try ScriptedOrigin { .html("<title>\($0.target)</title>") }
         let directory = try TemporaryDirectory()
@@ -37,7 +37,7 @@ struct CrawlOptionsTests {
         #expect(result.standardError.contains("21"), "the summary counts pages: \(result.standardError)")
     }
 
-    @Test("--include and --exclude say which links are followed, not where a crawl starts")
+    @Test("--include and --exclude filter links, but not seed URLs")
     func followedLinks() async throws {
         let origin = try ScriptedOrigin { request in
             .html(request.target == "/" ? "<a href=/a/1>1</a><a href=/a/2?p=1>2</a><a href=/b>b</a>" : "<p>")
@@ -77,7 +77,7 @@ struct CrawlOptionsTests {
         }
     }
 
-    @Test("--select takes XPath, JSONPath and regular expressions; numbers of JSON stay numbers")
+    @Test("--select accepts XPath, JSONPath and regular expressions, and keeps JSON numbers as numbers")
     func selectedByOtherExpressions() async throws {
         let json = #"{"id": 12345678901234567890, "tags": ["a", {"b": [1,  2]}]}"#
         let origin = try ScriptedOrigin { request in
@@ -144,7 +144,7 @@ struct CrawlOptionsTests {
         expectOneClearLine(wrong, mentions: ["--proxy", "socks5://"])
     }
 
-    @Test("--quiet says nothing when nothing is wrong")
+    @Test("a successful crawl with --quiet prints nothing")
     func quietIsQuiet() async throws {
         let origin = try linkedPages(5)
         let run = try await Mocra.crawl([origin.url("/")], ["--quiet"])
@@ -221,7 +221,7 @@ struct CrawlOptionsTests {
         #expect(asked == Set(wanted + (obeys ? ["/robots.txt"] : [])))
     }
 
-    @Test("--allow-host widens the scope; without it other hosts are left alone", arguments: [true, false])
+    @Test("a crawl follows links to another host only with --allow-host", arguments: [true, false])
     func scopeIsByHost(isWide: Bool) async throws {
         let other = try ScriptedOrigin(address: "127.0.0.2", ["/": .html("<title>other</title>")])
         let start = "<a href=\"\(other.url("/"))\">other</a>"
@@ -234,7 +234,7 @@ struct CrawlOptionsTests {
         #expect(other.requests.contains { $0.target == "/" } == isWide)
     }
 
-    @Test("A page with thousands of links is followed whole, with bounded threads and descriptors")
+    @Test("a crawl follows thousands of links from one page with bounded threads and file descriptors")
     func thousandsOfLinks() async throws {
         let count = TestSize.pick(2_000, full: 10_000)
         let origin = try linkedPages(count)
@@ -246,7 +246,7 @@ struct CrawlOptionsTests {
         ])
         let threadsMax = Locked(0)
         let descriptorsMax = Locked(0)
-        // On a thread of its own, since a task may wait for its turn until the crawl is over.
+        // Sampling uses its own thread, since a task might not be scheduled until the crawl is over.
         let hasEnded = try await onThread {
             waitUntil(withinMs: 180_000) {
                 guard process.isRunning else { return true }
@@ -270,7 +270,7 @@ struct CrawlOptionsTests {
         #expect((3..<100).contains(descriptorsMax.value), "\(descriptorsMax.value) descriptors")
     }
 
-    @Test("A redirect's target carries the chain, and is fetched once for two redirects")
+    @Test("a page that two redirects lead to is fetched once, and its item lists the redirect chain")
     func redirectChain() async throws {
         let origin = try ScriptedOrigin([
             "/": .html("<a href=/one>1</a><a href=/two>2</a>"),

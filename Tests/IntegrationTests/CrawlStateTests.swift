@@ -72,7 +72,7 @@ struct CrawlStateTests {
             first.standardError.contains("resume with: mocra crawl --resume \(crawl.state) --max-pages 40\n")
         )
         #expect(try crawl.items().count == 20)
-        // A limit that is reached stays reached, as long as it is not raised.
+        // A resume without a higher limit fetches nothing more.
         expectEnded(try await Mocra.run(crawl.resume()), ExitCode.limited)
         #expect(try crawl.items().count == 20)
         let whole = try await Mocra.run(crawl.resume(["--max-pages", "1000"]))
@@ -250,7 +250,7 @@ struct CrawlStateTests {
         }
     }
 
-    @Test("a crawl stops at a byte budget given by --set, and its log can be shown")
+    @Test("a crawl stops at frontier.max_bytes, and mocra log lists what it fetched")
     func settingsAndLog() async throws {
         let links = (0..<30).map { "<a href=\"/page/\($0)\">\($0)</a>" }.joined()
         let origin = try ScriptedOrigin { request in

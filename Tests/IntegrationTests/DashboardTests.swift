@@ -41,7 +41,7 @@ struct DashboardTests {
         }
         #expect(node.process.standardError.contains("warning run \(run): out_of_scope"))
         isBroken.set(false)
-        // This run has a gap, because its page needs JavaScript.
+        // This run is incomplete, because its page needs JavaScript.
         let incomplete = try await node.dispatch("app")
         #expect(try await node.completes(incomplete), "\(node.process.standardError)")
         // Endless, so that the dashboard always has activity to show.

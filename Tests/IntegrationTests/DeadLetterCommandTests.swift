@@ -43,7 +43,7 @@ struct DeadLetterCommandTests {
         #expect(origin.requests.count { $0.target == "/sick" } == 2)
         #expect(try await Mocra.run(["dlq"] + place).standardError == "no dead letters\n")
         expectEnded(try await Mocra.run(["dlq", "requeue", letter.id] + place), ExitCode.failed)
-        // Nothing was queued: the crawl is as finished as before.
+        // The failed requeue added no URL, so the crawl still counts as finished.
         expectEnded(try await Mocra.run(begin), ExitCode.done)
     }
 }

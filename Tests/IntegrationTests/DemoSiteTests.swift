@@ -7,7 +7,7 @@ import Testing
 @Suite("A crawl of the demo site", .sharesMachine)
 struct DemoSiteTests {
     @Test(
-        "a crawl of the demo site fetches exactly its reachable pages",
+        "a crawl of the demo site fetches all of its reachable pages, and no others",
         arguments: TestSize.pick([2], full: [1, 2, 4]))
     func truthIsReached(loops: Int) async throws {
         let site = try await DemoSiteProcess(hosts: 5, pages: 120, seed: loops)
@@ -29,7 +29,7 @@ struct DemoSiteTests {
         try #require(log.map(\.path).sorted() == ["/first", "/second"])
         let arrivals = Dictionary(uniqueKeysWithValues: log.map { ($0.path, $0.tNs) })
         let interval = Int64(arrivals["/second"] ?? 0) - Int64(arrivals["/first"] ?? 0)
-        // The stamps are taken on another clock than the log's, and the two are read one after the other.
+        // The timestamps and the log use different clocks, which are not read at the same instant.
         let slack: Int64 = 1_000_000
         #expect(
             interval >= Int64(possible.lowerBound) - slack && interval <= Int64(possible.upperBound) + slack,
@@ -70,7 +70,8 @@ struct DemoSiteTests {
         expectLog(log, truth)
         for trap in truth.traps {
             let count = log.count { $0.url.hasPrefix(trap) }
-            // Only pages that discover a URL count against a trap, and which do depends on the fetch order.
+            // The exact count depends on the fetch order, since only pages with new links count towards a
+            // trap.
             #expect((1...400).contains(count), "\(count) requests below \(trap)")
         }
         #expect(run.process.standardError.contains(" trap"), "\(run.process.standardError)")

@@ -65,7 +65,7 @@ struct EmbedExampleTests {
         }
     }
 
-    @Test("the embedding example keeps to its rate limit, and writes an envelope per URL")
+    @Test("the embedding example obeys its rate limit, and writes one MessagePack result per URL")
     func list() async throws {
         let program = EmbedExample.program
         let nginx = try await nginx()

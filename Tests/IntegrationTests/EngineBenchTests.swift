@@ -62,7 +62,8 @@ private func figures<Figures: Decodable>(_ type: Figures.Type, _ result: Process
 @Suite("mocra-bench engine", .sharesMachine, .timeLimit(.minutes(5)))
 struct EngineBenchTests {
     @Test(
-        "The engine benchmark with small pages finds one new link per page", arguments: ["memory", "rocksdb"])
+        "the engine benchmark's small pages each yield one new link, and its figures are consistent",
+        arguments: ["memory", "rocksdb"])
     func crawlsSmallPages(backend: String) async throws {
         let result = try await bench(
             ["engine", "--backend", backend, "--size", "1k", "--pages", "30", "--json"])
@@ -80,7 +81,7 @@ struct EngineBenchTests {
     }
 
     @Test(
-        "The engine benchmark with large pages finds one new link in ten",
+        "one in ten links on the engine benchmark's large pages is new to the crawl",
         arguments: TestSize.first(1, of: ["memory", "rocksdb"]))
     func crawlsLargePages(backend: String) async throws {
         let result = try await bench(
@@ -183,7 +184,7 @@ private struct HostsFigures: Decodable {
 
 @Suite("mocra-bench hosts", .sharesMachine, .timeLimit(.minutes(5)))
 struct HostsBenchTests {
-    @Test("The hosts benchmark sends no request early, and makes progress beside slow hosts")
+    @Test("the many-hosts benchmark keeps every politeness delay, and makes progress despite slow hosts")
     func measures() async throws {
         let result = try await bench([
             "hosts", "--hosts", "40", "--addresses", "10", "--delay", "100", "--seconds", "2", "--slow",

@@ -139,7 +139,10 @@ struct ExternalServiceTests {
         expectEnded(try await crawl(try postgres(server.dsn.replacing("tester", with: "w"))), ExitCode.done)
     }
 
-    @Test(arguments: ["secret", "wrong"]) func postgresFailsOverAndChecksThePassword(password: String)
+    @Test(
+        "Postgres output fails over to a second host, and reports a wrong password",
+        arguments: ["secret", "wrong"])
+    func postgresFailsOverAndChecksThePassword(password: String)
         async throws
     {
         let server = try await onThread { try PostgresServer() }
@@ -154,7 +157,8 @@ struct ExternalServiceTests {
         try await onThread { server.stop() }
     }
 
-    @Test func refusedItemsCountAcrossResumesButNotAcrossRuns() async throws {
+    @Test("the count of items that a webhook refused survives a resume, and --fresh resets it")
+    func refusedItemsCountAcrossResumesButNotAcrossRuns() async throws {
         let status = Locked(422)
         let hook = try ScriptedOrigin { _ in .response(status.value) }
         let options = ["-o", hook.url(), "--json", "--resume", folder.file("state")]
@@ -167,7 +171,8 @@ struct ExternalServiceTests {
         expectEnded(try await crawl(options + ["--fresh"]), ExitCode.done)
     }
 
-    @Test func csvHasAColumnForEveryDeclaredField() async throws {
+    @Test("CSV output has a column for every field that the module declares, even one first seen late")
+    func csvHasAColumnForEveryDeclaredField() async throws {
         let rows = String(repeating: "<p>x</p>", count: 150)
         let shop = try ScriptedOrigin { _ in .html(rows + "<a href=/d>9</a>") }
         let module = """
@@ -197,7 +202,8 @@ struct ExternalServiceTests {
         }
     }
 
-    @Test func webhookUsesProxyVariables() async throws {
+    @Test("webhook output uses the proxy from http_proxy and no_proxy")
+    func webhookUsesProxyVariables() async throws {
         let proxy = try ScriptedOrigin { _ in .response(200) }
         let hook = try ScriptedOrigin { _ in .response(200) }
         let environment = ["http_proxy": proxy.url(), "no_proxy": "127.0.0.1:\(site.port)"]
@@ -205,7 +211,9 @@ struct ExternalServiceTests {
         #expect(proxy.requests.map(\.target) == [hook.url()])
     }
 
-    @Test(arguments: ["right", "wrong"]) func warmupChecksWebhookCredentials(key: String) async throws {
+    @Test(
+        "a node's start-up check reports webhook credentials that get a 401", arguments: ["right", "wrong"])
+    func warmupChecksWebhookCredentials(key: String) async throws {
         let hook = try ScriptedOrigin { request in
             .response(request.method == "OPTIONS" || request.header("x-key") == "right" ? 200 : 401)
         }
@@ -238,7 +246,10 @@ struct ExternalServiceTests {
         #expect(requests.count > 1 && requests[0].body == requests[1].body)
     }
 
-    @Test(arguments: [true, false]) func csvEscapingSurvivesAResume(escapes: Bool) async throws {
+    @Test(
+        "a resumed crawl keeps its CSV file's original setting for escaping formulas",
+        arguments: [true, false])
+    func csvEscapingSurvivesAResume(escapes: Bool) async throws {
         let options = ["-o", folder.file("a.csv"), "--fields", "title", "--resume", folder.file("state")]
         let optOut = escapes ? [] : ["--set", "csv.escape_formulas=false"]
         _ = try await crawl(options + optOut + ["--max-pages", "1"], path: "/one")

@@ -113,7 +113,9 @@ struct FieldConversionTests {
         ),
     ]
 
-    @Test("An extracted value is converted to its field's type, or reported", arguments: tables)
+    @Test(
+        "an extracted value is converted to its field's type, or the failed conversion is reported",
+        arguments: tables)
     func converts(options: String, table: String) async throws {
         let rows = ModuleRun.rows(table)
         let page = rows.map { "<p>\($0[0])</p>" }.joined()
@@ -127,7 +129,7 @@ struct FieldConversionTests {
         }
     }
 
-    @Test("The module's locale applies to text, not to JSON or XPath numbers")
+    @Test("a module's locale applies to numbers parsed from text, but not to JSON or XPath numbers")
     func moduleLocale() async throws {
         let fields = [
             "json = '$.a', type = 'float'", "json = '$.b', type = 'int'", "xpath = '9 div 8', type = 'float'",
@@ -153,7 +155,7 @@ struct FieldConversionTests {
         #expect(run.messages.contains(message))
     }
 
-    @Test("A YAML module keeps scalars as typed, and reads seeds and secrets saved on Windows")
+    @Test("a YAML module keeps values such as 01234 as written, and reads files saved on Windows")
     func savedFiles() async throws {
         let origin = try ScriptedOrigin { .html("<p>\($0.head)\(String(decoding: $0.body, as: UTF8.self))") }
         let directory = try TemporaryDirectory()

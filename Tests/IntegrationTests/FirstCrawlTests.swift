@@ -5,7 +5,7 @@ import Testing
 @Suite("The first command", .sharesMachine)
 struct FirstCrawlTests {
     @Test(
-        "A seed's host with or without www is in scope, unless it has another owner",
+        "a crawl's scope includes its seed's host with or without www, within one registrable domain",
         arguments: [
             ("shop.test", "www.shop.test", 2), ("www.shop.test", "shop.test", 2),
             ("shop.test", "blog.shop.test", 1), ("www.test", "test", 1),
@@ -16,7 +16,7 @@ struct FirstCrawlTests {
     }
 
     @Test(
-        "A seed's redirect extends the scope across a resume, without credentials",
+        "a seed's redirect to a subdomain adds it to the scope across a resume, without credentials",
         arguments: [("www.shop.test", 3), ("en.shop.test", 3), ("other.test", 0)])
     func seedRedirect(host: String, pages: Int) async throws {
         let crawl = try ResumableCrawl { request in
@@ -32,7 +32,9 @@ struct FirstCrawlTests {
             ])
     }
 
-    @Test("A resume does not repeat a redirect that set a required cookie", arguments: ["/", "/check"])
+    @Test(
+        "a resumed crawl keeps a cookie that a redirect set, and fetches no page twice",
+        arguments: ["/", "/check"])
     func cookieGate(location: String) async throws {
         let crawl = try ResumableCrawl { request in
             if request.target == "/robots.txt" { return nil }
@@ -47,7 +49,9 @@ struct FirstCrawlTests {
         #expect(crawl.origin.requests.count { $0.target.hasPrefix("/p/") } == 8)
     }
 
-    @Test("Session ids do not multiply pages", arguments: ["?sid=", ";jsessionid=", "?a=1&amp;PHPSESSID="])
+    @Test(
+        "a crawl fetches each page once although its links carry changing session IDs",
+        arguments: ["?sid=", ";jsessionid=", "?a=1&amp;PHPSESSID="])
     func sessionIDs(parameter: String) async throws {
         let crawl = try ResumableCrawl { request in
             .sitePage(
@@ -58,7 +62,7 @@ struct FirstCrawlTests {
         #expect(run.items.count == 6 && run.codes == ["session_ids"])
     }
 
-    @Test("robots.txt behind a cookie gate is obeyed")
+    @Test("robots.txt is obeyed on a site that first redirects to set a required cookie")
     func gatedRobots() async throws {
         let crawl = try ResumableCrawl { request in
             guard request.header("cookie") == "seen=1" else {
@@ -83,7 +87,9 @@ struct FirstCrawlTests {
         ),
     ]
 
-    @Test("Refresh headers and raw bytes in Location are followed", arguments: forwards.indices)
+    @Test(
+        "a crawl follows Refresh headers, and Location headers with non-ASCII bytes",
+        arguments: forwards.indices)
     func forward(index: Int) async throws {
         let (response, target) = Self.forwards[index]
         let pages: [String: Script] = ["/": response, target: .sitePage("home")]
@@ -91,7 +97,7 @@ struct FirstCrawlTests {
     }
 
     @Test(
-        "--sitemap recognises a sitemap served as HTML: as the seed, linked, or at the usual path",
+        "--sitemap reads a sitemap served as text/html, whether it is a seed, a link or /sitemap.xml",
         arguments: [("/map.php", "/map.php"), ("/", "/linked"), ("/", "/sitemap.xml")])
     func sitemap(seed: String, path: String) async throws {
         let pages: [String: Script] = [
@@ -103,7 +109,7 @@ struct FirstCrawlTests {
         #expect(run.titles.contains("listed"))
     }
 
-    @Test("A page to which missing files redirect is still crawled")
+    @Test("a page is still crawled if missing robots.txt and sitemap files redirect to it")
     func catchAll() async throws {
         let pages: [String: Script] = [
             "/": .sitePage("/", links: ["/a"]), "/a": .sitePage("a", links: ["/en"]),
@@ -113,7 +119,9 @@ struct FirstCrawlTests {
         #expect(try await crawl.start(["--no-state", "--sitemap"]).titles.count == 4)
     }
 
-    @Test("A large video is listed without waiting for its body", arguments: [[], ["--select", "h=css:h1"]])
+    @Test(
+        "a crawl writes an item for a large video without downloading its body",
+        arguments: [[], ["--select", "h=css:h1"]])
     func media(options: [String]) async throws {
         let head = Script.head(200, [("Content-Type", "video/mp4"), ("Content-Length", "500000000")])
         let pages: [String: Script] = [

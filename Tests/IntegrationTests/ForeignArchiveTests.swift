@@ -54,7 +54,7 @@ struct ForeignArchiveTests {
         return (items.joined(separator: " "), result)
     }
 
-    @Test("a replay finds a revisit record's original in a later file", arguments: Layout.allCases)
+    @Test("a WARC replay finds a revisit record's original in a later file", arguments: Layout.allCases)
     func revisits(_ layout: Layout) async throws {
         let (head, uri) = (Self.head + "\r\n", "WARC-Refers-To-Target-URI: http://a.test/p")
         let base32 = "WARC-Payload-Digest: sha1:VGMT4NSHA2AWVOR6EVYXQUGCNSONBWE5"
@@ -84,7 +84,7 @@ struct ForeignArchiveTests {
             record("response", "twice", ["Content-Length: 1"], page("x")),
             String(record("response", "crash", [], "").prefix(80)),
         ]
-        // In one gzip stream, a length that is far too large takes the following records with it.
+        // In a single gzip stream, a much too large length would also consume the following records.
         for excess in layout == .gzipWhole ? [30, 5_000] : [30, 1 << 40] {
             bad.append(record("response", "long", [], page("x"), excess: excess))
         }
@@ -95,7 +95,7 @@ struct ForeignArchiveTests {
         #expect(result.standardError.contains("damaged sections: \(bad.count), unreadable responses: 1"))
     }
 
-    @Test("a good capture survives a damaged file start, later failures and a revisit without its original")
+    @Test("a WARC replay uses a URL's last good capture, despite damaged records and later failed ones")
     func repeatedCaptures() async throws {
         let records = [
             "\0\0\0\r\n", record("response", "a", [], page("old")), record("response", "a", [], page("new")),
@@ -110,7 +110,7 @@ struct ForeignArchiveTests {
         #expect(result.standardError.contains("damaged sections: 1, unreadable responses: 1"))
     }
 
-    @Test("a replay reads WARC bodies however they were stored, and flags incomplete ones")
+    @Test("a WARC replay reads bodies in any encoding or framing, and flags incomplete ones")
     func bodies() async throws {
         let records = [
             record("response", "gzip", [], page("a", "Content-Encoding: gzip\r\n")),

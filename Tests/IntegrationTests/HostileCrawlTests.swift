@@ -55,7 +55,7 @@ struct HostileCrawlTests {
             Set(origins.hostile.requests.map(\.target)).count >= origins.behaviours.count + 2
         }
         #expect(areAsked, "\(crawl.standardError)")
-        // Eight at a time, each with a pooled connection at most.
+        // The crawl has eight fetches in flight, and each holds at most one pooled connection.
         #expect(try await eventually { try descriptorCount(of: crawl.pid) <= before + 8 })
         #expect(crawl.isRunning)
         origins.isReleased.set(true)

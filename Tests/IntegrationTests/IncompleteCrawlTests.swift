@@ -75,7 +75,9 @@ struct IncompleteCrawlTests {
             pages: ["/robots.txt": robots, "/map": .sitePage("login")]),
     ]
 
-    @Test("An incomplete crawl gives the cause and the remedy, even with --json or --quiet", arguments: sites)
+    @Test(
+        "an incomplete crawl warns with the cause and the remedy, even with --json or --quiet",
+        arguments: sites)
     func warning(site: Site) async throws {
         let crawl = try ResumableCrawl {
             site.pages[$0.target] ?? ($0.target == "/" ? .sitePage("home") : nil)
@@ -87,7 +89,7 @@ struct IncompleteCrawlTests {
         #expect(run.process.standardError.contains("warning: \(site.code)"))
     }
 
-    @Test("Warnings and their exit code survive a resume")
+    @Test("a crawl's warnings and the exit code that they cause survive a resume")
     func resumed() async throws {
         let pages: [String: Script] = [
             "/": .sitePage("home", links: ["/a", "/b", "/c"]), "/a": Self.longLink, "/b": Self.external,
@@ -118,7 +120,7 @@ struct IncompleteCrawlTests {
         #expect(second.titles.count == 36 && second.codes == [])
     }
 
-    @Test("A module's failed pages are reported")
+    @Test("a crawl with a module file warns about pages that failed")
     func failedPages() async throws {
         let origin = try ScriptedOrigin(["/": .sitePage("home", links: ["/a"]), "/a": .response(500)])
         let directory = try TemporaryDirectory()

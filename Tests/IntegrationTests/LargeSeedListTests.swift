@@ -41,7 +41,7 @@ struct LargeSeedListTests {
         #expect(try copies(crawl) == [])
     }
 
-    @Test("the summary and mocra why report unread seeds until the list is read")
+    @Test("the summary and mocra why say when a crawl has not read its whole seed list")
     func unreadSeeds() async throws {
         let origin = try ScriptedOrigin { .html("<title>\($0.target)</title>") }
         let crawl = try KeptCrawl()
@@ -60,7 +60,7 @@ struct LargeSeedListTests {
         expectOneClearLine(try await Mocra.run(why), mentions: ["never found"])
     }
 
-    @Test("--cookie reaches the last host, also without a state directory")
+    @Test("--cookie is sent to the last host of a seed list, even with --no-state")
     func cookieInMemory() async throws {
         let origin = try ScriptedOrigin { .html("<title>\($0.target)</title>") }
         let last = try ScriptedOrigin(address: "127.0.0.2", ["/": .html("<title>last</title>")])

@@ -24,7 +24,9 @@ struct MarkupExtractionTests {
         return run
     }
 
-    @Test("A feed is parsed as XML", arguments: ["application/rss+xml", "text/html", "text/plain"])
+    @Test(
+        "an RSS feed is parsed as XML even when it is served as HTML or plain text",
+        arguments: ["application/rss+xml", "text/html", "text/plain"])
     func rss(type: String) async throws {
         try await check(
             Self.feed, type: type, step: "each = 'xpath://item'",
@@ -40,7 +42,7 @@ struct MarkupExtractionTests {
             """)
     }
 
-    @Test("Selectors that assume a feed is parsed as HTML still match")
+    @Test("selectors written for an RSS feed parsed as HTML still match when it is parsed as XML")
     func workarounds() async throws {
         try await check(
             Self.feed, step: "each = 'css:item'",
@@ -78,7 +80,7 @@ struct MarkupExtractionTests {
         #expect(run.messages.contains("unknown_namespace_prefix typo"))
     }
 
-    @Test("Internal entities are expanded within a limit, and external ones never")
+    @Test("internal XML entities are expanded within a limit, and external ones are never loaded")
     func entities() async throws {
         let directory = try TemporaryDirectory()
         let file = try directory.write("entity.txt", "loaded")
@@ -93,7 +95,8 @@ struct MarkupExtractionTests {
         withExtendedLifetime(directory) {}
     }
 
-    @Test func selectFlagReadsXML() async throws {
+    @Test("--select applies XPath to an XML response")
+    func selectFlagReadsXML() async throws {
         let origin = try ScriptedOrigin { _ in
             .response(headers: [("Content-Type", "text/xml")], body: Array(Self.feed.utf8))
         }
@@ -130,7 +133,7 @@ struct MarkupExtractionTests {
             rows.joined() + #"css = '#a ::text', type = 'list' | ["1","2","3"]"#)
     }
 
-    @Test("Sloppy JSON-LD is repaired, and a broken block spares the others")
+    @Test("slightly malformed JSON-LD is repaired, and an invalid block does not affect the others")
     func embeddedJSON() async throws {
         let blocks = ["{\"n\": \"a\nb\"}", "{\"n\": oops}", "//<![CDATA[\n{\"n\": \"c,]//\",};\n//]]>"]
         let page = blocks.map { "<script type=application/ld+json>\($0)</script>" }.joined()

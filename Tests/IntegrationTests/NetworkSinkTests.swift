@@ -27,7 +27,7 @@ struct NetworkSinkTests {
     }
 
     @Test(
-        "a flaky webhook gets each item once after deduplication by batch key",
+        "a flaky webhook gets each item once, if it deduplicates by Idempotency-Key",
         arguments: TestSize.first(1, of: [1, 2] as [UInt64]))
     func webhook(seed: UInt64) async throws {
         let origin = try linkedPages(Self.pages)
@@ -72,7 +72,7 @@ struct NetworkSinkTests {
         #expect(urls.count == Self.pages + 1, "an item is there twice")
     }
 
-    @Test("a Kafka topic has each item at least once, keyed by its id")
+    @Test("a repeatedly killed crawl delivers each item to Kafka at least once, keyed by its ID")
     func kafka() async throws {
         let origin = try linkedPages(Self.pages)
         let mock = try await onThread { try KafkaMock() }
@@ -93,7 +93,7 @@ struct NetworkSinkTests {
         withExtendedLifetime(mock) {}
     }
 
-    @Test("NATS takes a password, and an item above its limit is saved to a file")
+    @Test("NATS output logs in with a password, and saves an item over max_payload to a file")
     func nats() async throws {
         let origin = try ScriptedOrigin { request in
             .html(
@@ -123,7 +123,7 @@ struct NetworkSinkTests {
         withExtendedLifetime(server) {}
     }
 
-    @Test("a rejected secret and an invalid output URL each give a one-line error")
+    @Test("a webhook's 401 and an invalid output URL each give a one-line error")
     func refuses() async throws {
         let origin = try linkedPages(1)
         let hook = try ScriptedOrigin { _ in .response(401) }

@@ -10,12 +10,12 @@ struct PolitenessTests {
     private static let toleranceMs = 2.0
 
     @Test(
-        "Requests to a host leave no sooner than --delay after the one before",
+        "requests to a host are sent at least --delay apart",
         arguments: TestSize.first(
             1, of: [(loops: 2, concurrency: 4), (loops: 1, concurrency: 1), (loops: 2, concurrency: 1)]))
     func delayOnTheWire(loops: Int, concurrency: Int) async throws {
-        // The kernel stamps what arrives, and on loopback that is when it was sent: how soon this process
-        // gets to read it does not matter.
+        // The kernel timestamps each request on arrival, which on loopback is when it was sent. So a
+        // delay in reading it does not affect the measurement.
         let origins = try ["127.0.0.1", "127.0.0.2", "127.0.0.3"].map { address in
             try ScriptedOrigin(address: address) { request in
                 request.target.hasPrefix("/page/") || request.target == "/"
@@ -45,7 +45,7 @@ struct PolitenessTests {
         #expect(arrivals.allSatisfy { $0.contains { $0 > lastStart } })
     }
 
-    @Test("The demo site's log has no interval below --delay")
+    @Test("the demo site's log shows no two requests to a host closer than --delay")
     func delayInTheLog() async throws {
         let site = try await DemoSiteProcess(hosts: 3, pages: 45, seed: 3, scenario: "plain")
         let truth = try await site.truth()
@@ -58,17 +58,17 @@ struct PolitenessTests {
         expectKept(log) { _ in 100 }
     }
 
-    @Test("The demo site's log has no interval below a robots.txt's Crawl-delay")
+    @Test("the demo site's log shows no two requests to a host closer than its Crawl-delay")
     func crawlDelayInTheLog() async throws {
         let site = try await DemoSiteProcess(hosts: 5, pages: 30, seed: 5, scenario: "mixed")
         let truth = try await site.truth()
         let slow = truth.crawlDelay
         #expect(!slow.isEmpty, "the site has a host with a Crawl-delay")
-        // Other hosts are of no interest here: a crawl from the slow host's start stays on it.
+        // The crawl starts only at hosts with a Crawl-delay, and stays on them.
         let starts = truth.startUrls.filter { start in slow.keys.contains { start.contains("//\($0):") } }
         let run = try await Mocra.crawl(starts, ["--quiet"], concurrency: 4)
         expectEnded(run.process, ExitCode.done)
-        // The rule is known only after robots.txt, so the interval that follows it is not bound by it.
+        // Crawl-delay is unknown until robots.txt is read, so the check leaves out that request.
         let log = try await site.log().filter { !$0.isRobots }
         #expect(log.count { slow[$0.host] != nil } >= 3)
         expectKept(log) { (slow[$0] ?? 0) * 1_000 }

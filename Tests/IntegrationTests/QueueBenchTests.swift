@@ -50,7 +50,7 @@ struct QueueBenchTests {
             // A round's setup allocations are averaged over its messages, so the value is near 0.
             if let allocations = row.allocationsPerMessageMax { #expect(allocations < 0.01, "\(row)") }
         }
-        // A full queue of 100 and an empty one both happen within 50,000 messages.
+        // Within 50,000 messages the queue of 100 becomes full or empty, so some calls must wait.
         #expect(found.rows.filter { $0.form == "across" }.allSatisfy { $0.waits > 0 })
     }
 

@@ -55,7 +55,7 @@ struct SaturationTests {
         try await node.stop()
     }
 
-    @Test("the API responds in order despite forged keys, and beside thousands of idle connections")
+    @Test("the API serves valid requests despite many wrong keys and thousands of idle connections")
     func connections() async throws {
         let folder = try TemporaryDirectory(prefix: "mocra-flood")
         let text = NodeProcess.file(

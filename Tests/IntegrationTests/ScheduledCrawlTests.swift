@@ -14,7 +14,7 @@ struct ScheduledCrawlTests {
     }
 
     @Test(
-        "--every writes one file per run, and a signal between runs ends it at once",
+        "--every writes one file per run, and exits at once on a signal between runs",
         arguments: [SIGINT, SIGTERM])
     func filesApart(signal: Int32) async throws {
         let origin = try linkedPages(5)

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("mocra shard", .sharesMachine)
 struct ShardCommandTests {
-    @Test("a crawl completes exactly after mocra shard exports, drops and imports a shard")
+    @Test("a crawl fetches each page once after mocra shard exports, drops and imports part of its state")
     func roundTrip() async throws {
         let origin = try linkedPages(30)
         let crawl = try KeptCrawl()

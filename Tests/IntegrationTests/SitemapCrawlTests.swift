@@ -10,7 +10,7 @@ struct SitemapCrawlTests {
     }
 
     @Test(
-        "--sitemap crawls what robots.txt's sitemaps list; without it they are left alone",
+        "a crawl fetches the sitemaps in robots.txt and their pages only with --sitemap",
         arguments: [true, false])
     func sitemaps(isAsked: Bool) async throws {
         let packed = try await onThread {

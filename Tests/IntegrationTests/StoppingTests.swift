@@ -48,7 +48,7 @@ struct StoppingTests {
         #expect(process.standardError.contains("pages"), "the summary: \(process.standardError)")
     }
 
-    @Test("A second SIGINT stops at once")
+    @Test("a second SIGINT ends a crawl without waiting for fetches in flight")
     func secondSignalForces() async throws {
         let origin = try ScriptedOrigin(["/hang": [.hold]])
         let directory = try TemporaryDirectory()
@@ -69,7 +69,8 @@ struct StoppingTests {
         }
     }
 
-    @Test("--max-pages gives exactly that many pages, with any number of loops", arguments: [1, 2, 4])
+    @Test(
+        "--max-pages fetches exactly that many pages, with any number of I/O threads", arguments: [1, 2, 4])
     func pageLimit(loops: Int) async throws {
         let origin = try linkedPages(200)
         let run = try await Mocra.crawl(
@@ -80,7 +81,7 @@ struct StoppingTests {
         #expect(origin.requests.count { $0.target != "/robots.txt" } == 37)
     }
 
-    @Test("--max-pages that is never reached limits nothing")
+    @Test("a crawl with fewer pages than --max-pages completes normally")
     func pageLimitAboveAll() async throws {
         let origin = try linkedPages(10)
         let run = try await Mocra.crawl([origin.url("/")], ["--max-pages", "500", "--quiet"])
@@ -98,11 +99,11 @@ struct StoppingTests {
         #expect((5..<100).contains(run.pages.count), "\(run.pages.count)")
     }
 
-    @Test("--depth fetches nothing deeper", arguments: [0, 1, 3])
+    @Test("a crawl fetches no page deeper than --depth", arguments: [0, 1, 3])
     func depthLimit(depth: Int) async throws {
         let origin = try ScriptedOrigin { request in
             guard let number = Int(request.target.dropFirst()) else { return .html("", status: 404) }
-            // Each page also links back and to itself, which makes nothing deeper.
+            // Each page also links to the seed and to itself. Those links add no depth.
             return .html("<a href=\"/\(number + 1)\">on</a><a href=/0>back</a><a href=/\(number)>self</a>")
         }
         let run = try await Mocra.crawl([origin.url("/0")], ["--depth", "\(depth)", "--quiet"])

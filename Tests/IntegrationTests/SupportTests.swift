@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Test support", .sharesMachine)
 struct SupportTests {
-    @Test("A process gets its input and environment, and gives back output, errors and its code")
+    @Test("the subprocess helper passes input and environment, and returns output and the exit code")
     func processes() async throws {
         let result = try await run(
             "/bin/sh", ["-c", "cat; echo \"$PROBE\" >&2; exit 7"], environment: ["PROBE": "value"],
@@ -16,7 +16,7 @@ struct SupportTests {
         #expect(result.standardError == "value\n")
     }
 
-    @Test("A process that takes too long is killed, and the error says what it wrote")
+    @Test("the subprocess helper kills a process at its timeout, and the error includes its output")
     func processDeadline() async throws {
         let error = await #expect(throws: TestSupportError.self) {
             try await run("/bin/sh", ["-c", "echo started; exec sleep 100"], withinMs: 200)
@@ -44,7 +44,7 @@ struct SupportTests {
         #expect(Glibc.kill(pid, 0) == -1)
     }
 
-    @Test("A process inherits no descriptor, blocks no signal and dies of SIGPIPE like any other")
+    @Test("the subprocess helper's child inherits no file descriptors and no blocked or ignored signals")
     func processSurroundings() async throws {
         let held = try RefusedPort()
         let result = try await run("/bin/ls", ["/proc/self/fd"])
@@ -58,7 +58,7 @@ struct SupportTests {
         }
     }
 
-    @Test("Test ports are unique, RefusedPort refuses and FullBacklogPort hangs")
+    @Test("the port test helpers give unique ports, one that refuses connections and one that hangs")
     func ports() async throws {
         let ports = try (0..<50).map { _ in try FreePort.next() }
         #expect(Set(ports).count == 50)
@@ -71,7 +71,7 @@ struct SupportTests {
         #expect(second.standardError.contains("timed out"))
     }
 
-    @Test("ScriptedOrigin serves its scripted responses, records requests, and stops")
+    @Test("the scripted test server serves its responses, records requests, and stops")
     func scriptedOrigin() async throws {
         let origin = try ScriptedOrigin([
             "/page": .html("text"),

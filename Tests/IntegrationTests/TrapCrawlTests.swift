@@ -34,7 +34,7 @@ struct TrapCrawlTests {
     }
 
     @Test(
-        "Identical list pages are followed while their entries differ",
+        "trap detection keeps following list pages with equal text while their linked pages differ",
         arguments: TestSize.first(1, of: [true, false]))
     func pagedList(isNumeric: Bool) async throws {
         let crawl = try ResumableCrawl { request in
@@ -67,7 +67,7 @@ struct TrapCrawlTests {
         #expect(run.codes == ["trap"])
     }
 
-    @Test("A resume with the trap guard disabled fetches each URL that it had blocked once")
+    @Test("a resume with trap detection disabled fetches each previously blocked URL once")
     func recovery() async throws {
         let crawl = try ResumableCrawl { request in
             request.number(after: "/p/").map { .sitePage("\($0)", links: ["/p/\(min($0 + 1, Self.count))"]) }

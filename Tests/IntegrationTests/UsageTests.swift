@@ -62,7 +62,7 @@ struct UsageTests {
     }
 
     @Test(
-        "Help of every command has an example and ends with 0",
+        "each command's --help shows an example and exits with 0",
         arguments: ["crawl", "fetch", "why", "log", "dlq", "replay", "verify", "demo-site"])
     func helpHasExample(command: String) async throws {
         let result = try await Mocra.run([command, "--help"])

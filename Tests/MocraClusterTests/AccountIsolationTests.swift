@@ -34,26 +34,28 @@ struct AccountIsolationTests {
         _ = machine.apply(.submit(run: run, queueLimit: 10, sheds: false, time: "t"))
     }
 
-    @Test func tooManyEndedRunsCauseEvictionFromTheAccountWithTheMostRuns() {
+    @Test("with too many finished runs in its history, a cluster evicts from the account with the most")
+    func tooManyEndedRunsCauseEvictionFromTheAccountWithTheMostRuns() {
         let many = (0..<ControlRunTable.endedCountMax).map { Self.run("a\($0)", of: "acme") }
         let table = Self.table([Self.run("z", of: "zeta", bytes: 1 << 20)] + many)
         #expect(table["z"] != nil && table["a0"] == nil && table["a1"] != nil)
         #expect(table.evictions.count == 1 && table.evictions.lastAccount == "acme")
     }
 
-    @Test func tooManyBytesOfEndedRunsCauseEvictionFromTheLargestAccount() {
+    @Test("when finished runs take too many bytes, a cluster evicts from the account that uses the most")
+    func tooManyBytesOfEndedRunsCauseEvictionFromTheLargestAccount() {
         let small = (0..<5).map { Self.run("z\($0)", of: "zeta") }
         let large = (0..<2).map { Self.run("a\($0)", of: "acme", bytes: ControlRunTable.endedBytesMax / 2) }
         #expect(Set(Self.table(small + large).all.keys) == Set(small.map(\.id) + ["a1"]))
     }
 
-    @Test("when accounts have equal usage, eviction takes the oldest run")
+    @Test("when accounts have equally many finished runs, a cluster evicts the oldest from its history")
     func equalAccountsLoseTheOldestRun() {
         let table = Self.table((0...ControlRunTable.endedCountMax).map { Self.run("r\($0)", of: "a\($0)") })
         #expect(table["r0"] == nil && table.all.count == ControlRunTable.endedCountMax)
     }
 
-    @Test("below the isolation command version, a run's account and summary are not stored")
+    @Test("a cluster not yet upgraded to account isolation does not store a run's account or summary")
     func olderClustersStoreNothingNew() {
         var machines = [ControlMachine(), ControlMachine()]
         for (index, account) in ["acme", nil].enumerated() {
@@ -66,7 +68,8 @@ struct AccountIsolationTests {
         #expect(machines[0].runs["1"] != nil && machines[0] == machines[1])
     }
 
-    @Test func runFromBeforeTheUpgradeHoldsItsLockForAllAccounts() throws {
+    @Test("a run started before the upgrade to account isolation locks its module for all accounts")
+    func runFromBeforeTheUpgradeHoldsItsLockForAllAccounts() throws {
         var machine = ControlMachine()
         Self.renew(&machine)
         Self.submit(Self.run("1", of: "acme"), to: &machine)

@@ -13,7 +13,7 @@ import Testing
         InternetAddress("10.\(number >> 16).\(number >> 8 & 255).\(number & 255)")!
     }
 
-    @Test("an address is shared among the nodes whose claims have not expired")
+    @Test("an IP address's limits are divided among the nodes that recently reported using it")
     func aDirectoryCountsTheNodesWithACurrentClaim() {
         var directory = AddressDirectoryMachine()
         func claim(_ member: UInt64, _ fingerprints: UInt64..., ms: Int) -> [NodeShare] {
@@ -29,7 +29,7 @@ import Testing
         #expect(claim(2, 7, ms: 5_000) == [.whole])
     }
 
-    @Test("an address's concurrency is divided among nodes, down to the per-host limit")
+    @Test("an IP address's concurrency limit is divided among nodes, but not below the per-host limit")
     func theNodesTogetherKeepAnAddressesConcurrency() {
         func started(on count: Int, perHost: Int = 1) -> [Int] {
             let limits = AddressLimitMachine.Limits(concurrency: 8, delayMs: 0, hostConcurrency: perHost)
@@ -44,7 +44,7 @@ import Testing
         #expect(started(on: 3, perHost: 4) == [4, 4, 4])
     }
 
-    @Test("a change in a node's share of an address also changes the pending delay")
+    @Test("a waiting request's delay changes when its node's share of an IP address's limit changes")
     func aNewShareChangesTheDelayThatIsRunning() {
         let limits = AddressLimitMachine.Limits(concurrency: 8, delayMs: 100)
         var machine = AddressLimitMachine()
@@ -57,7 +57,8 @@ import Testing
         #expect(machine.next(at: at(100)) == .start(ticket: 1))
     }
 
-    @Test func waitingRequestsStartWhenANodesShareOfAnIPAddressLimitGrows() async throws {
+    @Test("waiting requests start when their node's share of an IP address's concurrency limit grows")
+    func waitingRequestsStartWhenANodesShareOfAnIPAddressLimitGrows() async throws {
         let (limiter, limits) = (AddressLimiter(), AddressLimitMachine.Limits(concurrency: 2, delayMs: 0))
         #expect(limiter.recentAddresses().isEmpty)
         let first = try #require(await limiter.acquire(address(1), limits, owner: nil))
@@ -75,7 +76,9 @@ import Testing
     }
 
     /// The small share's delay is over an hour, so its timer cannot be what starts the request.
-    @Test("a larger share of an address wakes a waiting request sooner", .timeLimit(.minutes(2)))
+    @Test(
+        "a request waiting for an IP address's delay starts sooner when its node's share grows",
+        .timeLimit(.minutes(2)))
     func aLargerShareReplacesALaterTimer() async throws {
         let (limiter, limits) = (AddressLimiter(), AddressLimitMachine.Limits(concurrency: 2, delayMs: 500))
         #expect(limiter.recentAddresses().isEmpty)
@@ -92,7 +95,8 @@ import Testing
         try #require(second).release()
     }
 
-    @Test func theListOfRecentIPAddressesIsBoundedAndForgetsUnusedOnes() {
+    @Test("a node's list of recently used IP addresses is bounded, and forgets unused ones")
+    func theListOfRecentIPAddressesIsBoundedAndForgetsUnusedOnes() {
         var recent = RecentAddresses()
         for number in 0...RecentAddresses.countMax { _ = recent.use(address(number), at: at(0)) }
         #expect(recent.expire(at: at(9_999)) { _ in false }.count == RecentAddresses.countMax)
@@ -112,7 +116,8 @@ import Testing
         }
     }
 
-    @Test func randomBytesAsAnAddressClaimAreRefusedOrRoundTrip() {
+    @Test("decoding random bytes as a node's list of IP addresses in use fails or round-trips")
+    func randomBytesAsAnAddressClaimAreRefusedOrRoundTrip() {
         var random = RandomSource(seed: 1)
         var decoded = (claims: 0, responses: 0)
         for _ in 0..<5_000 {

@@ -5,7 +5,9 @@ import Testing
 
 /// What every adapter promises about the log. `MOCRA_TEST_KAFKA=HOST:PORT` adds a real Kafka broker.
 struct BrokerContractTests {
-    @Test(arguments: BrokerUnderTest.all)
+    @Test(
+        "records written to a broker are read back with the same key, headers and value",
+        arguments: BrokerUnderTest.all)
     func brokerRecordsAreReadBackUnchanged(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, .deadLetters) { fixture in
             let (broker, topic) = (fixture.broker, fixture.topic)
@@ -47,7 +49,9 @@ struct BrokerContractTests {
         }
     }
 
-    @Test(arguments: BrokerUnderTest.real)
+    @Test(
+        "trimming a broker topic deletes only the records before the given offset",
+        arguments: BrokerUnderTest.real)
     func trimmingATopicDeletesOnlyRecordsBeforeTheOffset(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, .deadLetters) { fixture in
             let (broker, topic) = (fixture.broker, fixture.topic)
@@ -72,7 +76,9 @@ struct BrokerContractTests {
         }
     }
 
-    @Test(arguments: BrokerUnderTest.real)
+    @Test(
+        "two concurrent attempts to create a missing broker topic both succeed",
+        arguments: BrokerUnderTest.real)
     func nodesRaceToCreateAMissingTopic(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, nil, timeoutMs: 12_000) { fixture in
             let (broker, topic) = (fixture.broker, TopicSpecification(fixture.topic, purpose: .tasks))
@@ -106,7 +112,9 @@ struct BrokerContractTests {
         }
     }
 
-    @Test(.enabled(if: BrokerUnderTest.realKafka != nil, "needs a real broker in MOCRA_TEST_KAFKA"))
+    @Test(
+        "an existing Kafka topic with unsuitable retention for dead letters gives a warning",
+        .enabled(if: BrokerUnderTest.realKafka != nil, "needs a real broker in MOCRA_TEST_KAFKA"))
     func anExistingKafkaTopicIsValidated() async throws {
         try await BrokerFixture.with(.kafka, .tasks) { fixture in
             let warnings = try await fixture.broker.prepare(.init(fixture.topic, purpose: .deadLetters))
@@ -114,7 +122,7 @@ struct BrokerContractTests {
         }
     }
 
-    @Test("calls fail during a broker outage, and succeed after it", arguments: BrokerUnderTest.owned)
+    @Test("broker calls fail during an outage, and succeed again after it", arguments: BrokerUnderTest.owned)
     func anOutageFailsCallsAndThenPasses(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, .items, timeoutMs: 1_500) { fixture in
             let (broker, record) = (fixture.broker, BrokerRecord(value: [1]))

@@ -17,7 +17,8 @@ struct BrokerSecurityTests {
         return error
     }
 
-    @Test func natsChecksPasswordAndCertificate() async throws {
+    @Test("a NATS connection needs the right password and a trusted server certificate")
+    func natsChecksPasswordAndCertificate() async throws {
         let certificates = try await onThread { try TestCertificates.shared() }
         let server = try await onThread {
             let own = try certificates.certificate()
@@ -45,7 +46,8 @@ struct BrokerSecurityTests {
         withExtendedLifetime((server, directory)) {}
     }
 
-    @Test func natsRefusesACertificateForAnotherHost() async throws {
+    @Test("the NATS client refuses a server certificate issued for another host")
+    func natsRefusesACertificateForAnotherHost() async throws {
         let certificates = try await onThread { try TestCertificates.shared() }
         let server = try await onThread {
             let own = try certificates.certificate(for: ["other.test"])
@@ -59,7 +61,8 @@ struct BrokerSecurityTests {
         withExtendedLifetime(server) {}
     }
 
-    @Test func natsWithoutJetStreamSaysSo() async throws {
+    @Test("connecting to a NATS server without JetStream gives an error that names JetStream")
+    func natsWithoutJetStreamSaysSo() async throws {
         let server = try await onThread {
             try NATSServer(configuration: "authorization { token: t0 }", hasJetStream: false)
         }
@@ -83,7 +86,8 @@ struct BrokerSecurityTests {
         withExtendedLifetime(server) {}
     }
 
-    @Test func invalidKafkaSettingsFailAtOnce() async throws {
+    @Test("an unknown Kafka property or a missing password file fails before connecting")
+    func invalidKafkaSettingsFailAtOnce() async throws {
         let port = try RefusedPort()
         var (unknown, missing) = (
             KafkaConfiguration("127.0.0.1:\(port.port)"), KafkaConfiguration("127.0.0.1:\(port.port)")
@@ -96,7 +100,9 @@ struct BrokerSecurityTests {
         }
     }
 
-    @Test(.enabled(if: securedKafka?.count == 4, "needs a real broker in MOCRA_TEST_KAFKA_SASL"))
+    @Test(
+        "a Kafka connection needs the right password and a trusted broker certificate",
+        .enabled(if: securedKafka?.count == 4, "needs a real broker in MOCRA_TEST_KAFKA_SASL"))
     func kafkaChecksPasswordAndCertificate() async throws {
         let words = try #require(Self.securedKafka)
         var settings = KafkaConfiguration(words[0])

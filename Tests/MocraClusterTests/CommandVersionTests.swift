@@ -15,7 +15,7 @@ struct CommandVersionTests {
         return machine
     }
 
-    @Test("the member with the lowest command version limits the cluster's version")
+    @Test("a cluster's protocol version cannot rise above that of its oldest member")
     func oldestMemberDecides() {
         var machine = machine([1: 2, 2: 3, 3: 1])
         #expect(!machine.permits(.raiseVersion(to: 2), members: [1, 2, 3]))
@@ -28,7 +28,7 @@ struct CommandVersionTests {
         #expect(machine.permits(.setPaused(scope: "namespace", isPaused: true), members: [1, 2, 3]))
     }
 
-    @Test("the cluster's command version never decreases")
+    @Test("a cluster's protocol version never decreases")
     func versionNeverGoesDown() {
         var machine = machine([1: 2, 2: 1])
         #expect(machine.apply(.raiseVersion(to: 2)) == .done)
@@ -36,7 +36,8 @@ struct CommandVersionTests {
         #expect(machine.commandVersion == 2 && machine.commandVersion(understoodBy: [1, 2]) == 2)
     }
 
-    @Test func aControlSnapshotRecordsItsVersionAndANewerOneIsRefused() throws {
+    @Test("a cluster snapshot records its protocol version, and a node refuses a newer one")
+    func aControlSnapshotRecordsItsVersionAndANewerOneIsRefused() throws {
         var machine = machine([1: 2])
         let before = ControlCodec.snapshot(machine, CacheMachine())
         #expect(before[0] == 1 && !String(decoding: before, as: UTF8.self).contains("raisedVersion"))

@@ -91,7 +91,7 @@ struct ControlMachineTests {
         #expect(control.submit("b") { $0.idempotencyKey = "k" } == .run(id: "b"))
     }
 
-    @Test("a run waits for its module version while any live node has that version")
+    @Test("a queued run waits for a node with its module's version, until no live node has that version")
     func runsNeedTheirVersionUntilNoNodeHasIt() {
         var control = Control()
         control.join(1, capacity: 1)
@@ -103,7 +103,8 @@ struct ControlMachineTests {
         #expect(control.owners("a", "b") == [2, nil])
     }
 
-    @Test func runsOfOneDomainStayOnOneNodeUntilItsPolitenessDelayHasPassed() {
+    @Test("a domain's next run can move to another node only after the politeness delay has passed")
+    func runsOfOneDomainStayOnOneNodeUntilItsPolitenessDelayHasPassed() {
         var control = Control()
         control.join(1, capacity: 1)
         control.join(2)
@@ -121,7 +122,8 @@ struct ControlMachineTests {
         #expect(control.owners("b") == [2])
     }
 
-    @Test func aModulesLockAndRateLimitHoldAcrossNodes() {
+    @Test("a module's one-run-at-a-time lock and its rate limit hold across cluster nodes")
+    func aModulesLockAndRateLimitHoldAcrossNodes() {
         var (locked, limited) = (Control(), Control())
         for member: MemberID in [1, 2] {
             locked.join(member) { $0.isLocked = true }
@@ -140,7 +142,8 @@ struct ControlMachineTests {
         #expect(locked.owners("a", "b", "c") == [nil, 1, nil])
     }
 
-    @Test func startedRunMovesAfterTheGracePeriodAndFencesItsOwner() throws {
+    @Test("a lost node's run moves to another after a grace period, and the old node's reports are refused")
+    func startedRunMovesAfterTheGracePeriodAndFencesItsOwner() throws {
         var control = Control()
         control.join(1)
         for id in ["a", "b"] { control.submit(id) }
@@ -162,7 +165,8 @@ struct ControlMachineTests {
         #expect(control.apply(.report(member: 1, run: "a", epoch: epoch, report: late)) == .stale)
     }
 
-    @Test func aRequeuedRunWaitsForItsFormerNodeOnlyIfItHasStarted() {
+    @Test("a requeued run waits for its former node only if it had already started there")
+    func aRequeuedRunWaitsForItsFormerNodeOnlyIfItHasStarted() {
         var control = Control()
         control.join(1)
         for id in ["a", "b"] { control.submit(id) }
@@ -182,7 +186,8 @@ struct ControlMachineTests {
         #expect(control.owners("a", "d") == [1, 1])
     }
 
-    @Test func queuedRunSurvivesARollback() {
+    @Test("a queued run still starts after its module is rolled back to an older version")
+    func queuedRunSurvivesARollback() {
         var control = Control()
         control.join(1, capacity: 0) { $0.version = 2 }
         control.join(2)
@@ -200,7 +205,8 @@ struct ControlMachineTests {
         #expect(machine.nowMs == 150)
     }
 
-    @Test func cancelledRunNeverRestarts() {
+    @Test("a cancelled run is not restarted when its cluster node is lost")
+    func cancelledRunNeverRestarts() {
         var control = Control()
         control.join(1)
         control.submit("a")
@@ -227,7 +233,8 @@ struct ControlMachineTests {
         #expect(control.owners("a", "b") == [nil, 1])
     }
 
-    @Test func cronTimeFiresOnceAndRunsDoNotOverlap() {
+    @Test("a cluster starts one run per cron time, and none while the previous run is active")
+    func cronTimeFiresOnceAndRunsDoNotOverlap() {
         var control = Control()
         control.join(1)
         control.apply(.resetSchedule(module: "m", cron: "@every 1s", sinceMs: 0))
@@ -238,7 +245,7 @@ struct ControlMachineTests {
         #expect(control.apply(.fire(module: "m", timeMs: 2_000, run: Control.run("b"))) == .run(id: "b"))
     }
 
-    @Test("only the node whose clock differs from the others has clock skew")
+    @Test("clock skew is reported only for the node whose clock differs from the others'")
     func onlyTheOutlierHasClockSkew() {
         var control = Control()
         for (member, clock): (MemberID, Int64) in [(1, 10), (2, 20), (3, 90_020)] {
@@ -248,8 +255,11 @@ struct ControlMachineTests {
         #expect(control.machine.clockSkewMs(of: 2, offsetMs: 20) == 0)
     }
 
-    /// A replica that is rebuilt from a snapshot has other dictionary orders, and must still agree.
-    @Test(arguments: 1...4 as ClosedRange<UInt64>) func replicasAgreeOnRandomHistories(seed: UInt64) throws {
+    /// A replica restored from a snapshot iterates its dictionaries in another order, and must still agree.
+    @Test(
+        "replicas of the cluster's state stay equal under random commands and snapshot restores",
+        arguments: 1...4 as ClosedRange<UInt64>)
+    func replicasAgreeOnRandomHistories(seed: UInt64) throws {
         var random = seed
         func pick(_ count: Int) -> Int {
             random = random &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
@@ -282,7 +292,8 @@ struct ControlMachineTests {
         #expect(replicas[0].machine.runs.all.count > 10)
     }
 
-    @Test func damagedEntriesAndSnapshotsAreErrors() throws {
+    @Test("a cluster replica refuses truncated or invalid Raft log entries and snapshots")
+    func damagedEntriesAndSnapshotsAreErrors() throws {
         let payload = ControlCodec.json(ControlCommand.setPaused(scope: "namespace", isPaused: true))
         let entry = ControlCodec.bytes(
             of: .init(kind: .control, timeMs: 5, term: 0, generation: 1, payload: payload))

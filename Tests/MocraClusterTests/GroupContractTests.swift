@@ -4,7 +4,9 @@ import Testing
 
 /// What every adapter promises about consumer groups.
 struct GroupContractTests {
-    @Test(arguments: BrokerUnderTest.all)
+    @Test(
+        "a group's next consumer receives only the messages that the previous one did not acknowledge",
+        arguments: BrokerUnderTest.all)
     func onlyUnacknowledgedMessagesReachTheNextConsumer(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, .tasks) { fixture in
             try await fixture.append(0..<20, key: "k")
@@ -30,7 +32,9 @@ struct GroupContractTests {
         }
     }
 
-    @Test(arguments: BrokerUnderTest.all)
+    @Test(
+        "a broker consumer at its in-flight limit keeps its partitions beyond the session timeout",
+        arguments: BrokerUnderTest.all)
     func aBusyConsumerKeepsItsMessagesBeyondTheSessionTimeout(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, .tasks, properties: ["max.poll.interval.ms": "6000"]) { fixture in
             try await fixture.append(0..<500, key: "k")
@@ -49,7 +53,9 @@ struct GroupContractTests {
         }
     }
 
-    @Test(arguments: BrokerUnderTest.all)
+    @Test(
+        "the consumers of a group share a topic's messages, and a paused consumer receives none",
+        arguments: BrokerUnderTest.all)
     func consumersShareATopicAndAPausedOneGetsNothing(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, .tasks) { fixture in
             let consumers = [try await fixture.join(), try await fixture.join()]
@@ -107,7 +113,8 @@ struct GroupContractTests {
         }
     }
 
-    @Test func aConsumersPartitionIsRevokedWhenTheNATSServerLosesItsData() async throws {
+    @Test("a consumer reports a missing topic and resumes on the new one after NATS loses its data")
+    func aConsumersPartitionIsRevokedWhenTheNATSServerLosesItsData() async throws {
         try await BrokerFixture.with(.nats, .tasks) { fixture in
             try await fixture.append(0..<1)
             let member = EventLog(try await fixture.join())
@@ -125,7 +132,9 @@ struct GroupContractTests {
         }
     }
 
-    @Test(.enabled(if: BrokerUnderTest.realKafka != nil, "needs a real broker in MOCRA_TEST_KAFKA"))
+    @Test(
+        "a Kafka consumer reports offsets that were deleted unread, and reads the remaining ones",
+        .enabled(if: BrokerUnderTest.realKafka != nil, "needs a real broker in MOCRA_TEST_KAFKA"))
     func aDeletedKafkaOffsetIsReportedAndTheRestIsRead() async throws {
         try await BrokerFixture.with(.kafka, .deadLetters) { fixture in
             try await fixture.append(0..<6)

@@ -32,7 +32,9 @@ import Testing
         return JournalHistory(sequence: rewrite.sequence, epoch: epoch(2), restart: rewrite.restart)
     }
 
-    @Test(arguments: [1, 5, 11], [false, true])
+    @Test(
+        "a shard's journal that lost records is rewritten from an intact copy, and readers agree",
+        arguments: [1, 5, 11], [false, true])
     func aJournalRepairedFromAnIntactCopyGivesAllReadersItsRows(lost: Int, keepsOldRecords: Bool) throws {
         let (journal, before) = try owner(on: log)
         let follower = MemoryStore()
@@ -51,7 +53,8 @@ import Testing
         }
     }
 
-    @Test func aLostJournalRecordIsDetectedEvenAfterADuplicateAppend() throws {
+    @Test("a shard's owner detects a record lost from its journal, even after a duplicate append")
+    func aLostJournalRecordIsDetectedEvenAfterADuplicateAppend() throws {
         let appends = Atomic(0)
         let log = MemoryLog { appends.add(1, ordering: .relaxed).newValue == 12 ? .lostAcknowledgement : nil }
         let (journal, _) = try owner(on: log)
@@ -59,7 +62,8 @@ import Testing
         #expect(throws: ShardJournal.lostTail) { try put(99, in: journal) }
     }
 
-    @Test func aShardThatLostItsJournalAndCopiesRestartsEmptyWithUnusedLinkIDs() async throws {
+    @Test("a shard that lost its journal and all copies restarts empty, and reuses no link sequence number")
+    func aShardThatLostItsJournalAndCopiesRestartsEmptyWithUnusedLinkIDs() async throws {
         let (_, before) = try owner(on: log)
         log.loseTail(100)
         let after = try rewrite(MemoryStore(), before)
@@ -77,7 +81,7 @@ import Testing
         #expect(bases[0] >= 1 << 32 && bases[1] >= bases[0] + 1 << 32)
     }
 
-    @Test("a stale shard copy catches up even if outdated control state calls it intact")
+    @Test("a stale shard copy replays newer journal records, even if old cluster state says it is current")
     func aCopyThatOutdatedControlStateCallsIntactDoesNotReplaceNewerRecords() throws {
         let (first, outdated) = try owner(on: log)
         let second = ShardJournal(log)
@@ -90,7 +94,8 @@ import Testing
         #expect(try returned.contents() == second.contents())
     }
 
-    @Test func afterAForcedClusterRecoveryNoShardCopyCountsAsIntact() throws {
+    @Test("after a forced cluster recovery, no node's copy of a shard is trusted as intact")
+    func afterAForcedClusterRecoveryNoShardCopyCountsAsIntact() throws {
         var state = ControlMachine()
         _ = state.apply(.shards(.create(count: 1, key: [])))
         let (journal, _) = try owner(on: log)
@@ -100,7 +105,9 @@ import Testing
         #expect(try journal.copy(state.shards!.shards[0].history)?.isIntact == false)
     }
 
-    @Test("a probe record in a journal affects neither its owner nor its readers", arguments: [false, true])
+    @Test(
+        "a health-check record in a shard's journal affects neither its writer nor its readers",
+        arguments: [false, true])
     func aProbeRecordDisturbsNoOwner(isFirst: Bool) throws {
         if isFirst { _ = try log.append(ShardJournal.probeRecord) }
         let (journal, history) = try owner(on: log)
@@ -111,7 +118,8 @@ import Testing
         #expect(try reader.contents() == journal.contents())
     }
 
-    @Test func aFormerShardOwnerReportsCommitsThatItsSuccessorNeverSaw() throws {
+    @Test("a shard's former owner detects that its successor never saw some of its commits")
+    func aFormerShardOwnerReportsCommitsThatItsSuccessorNeverSaw() throws {
         let (first, _) = try owner(on: log)
         log.loseTail(2)
         let second = ShardJournal(log)
@@ -123,7 +131,8 @@ import Testing
     }
 
     @Test(
-        "a shard copy stays intact unless the machine rebooted while it was open", arguments: [false, true],
+        "a node's copy of a shard is trusted unless the machine rebooted while the copy was open",
+        arguments: [false, true],
         [false, true])
     func onlyACrashOfTheMachineMakesACopyDoubtful(isClosed: Bool, reboots: Bool) throws {
         let (journal, history) = try owner(on: log)

@@ -5,8 +5,10 @@ import Testing
 @testable import MocraBrokers
 
 struct KafkaMachineTests {
-    /// Owners follow each other at random points, and pass on nothing but the committed offset and metadata.
-    @Test(arguments: [3, 400])
+    /// The consumer changes at random points, and the next one gets only the committed offset and metadata.
+    @Test(
+        "no Kafka message is lost or repeated when its partition moves to another consumer",
+        arguments: [3, 400])
     func noKafkaMessageIsLostWhenItsPartitionChangesConsumers(inFlightMax: Int) {
         var random = SeededRandom(seed: UInt64(inFlightMax))
         var done: Set<Int64> = []
@@ -37,7 +39,10 @@ struct KafkaMachineTests {
         #expect(repeats == 0)
     }
 
-    @Test(arguments: [1, 40, 1 << 40] as [Int64]) func pendingOffsetsAreTruncatedToFitKafkaCommitMetadata(
+    @Test(
+        "the list of unacknowledged offsets is truncated to fit in Kafka's commit metadata",
+        arguments: [1, 40, 1 << 40] as [Int64])
+    func pendingOffsetsAreTruncatedToFitKafkaCommitMetadata(
         distance: Int64
     ) {
         let pending = (0..<3_000).map { 7 + $0 * distance }
@@ -48,7 +53,7 @@ struct KafkaMachineTests {
     }
 
     @Test(
-        "unrecognized commit metadata resumes at the committed offset",
+        "a Kafka consumer resumes at the committed offset if it cannot parse the commit's metadata",
         arguments: [
             "", "x", "mocra1", "mocra2 5 9", "mocra1 4 9", "mocra1 5 9 7", "mocra1 5 x 9", "mocra1 5 5",
             "mocra1d 5 0", "mocra1d 5 -1 9", "mocra1d 5 7vvvvvvvvvvvv",
@@ -57,7 +62,8 @@ struct KafkaMachineTests {
         #expect(OffsetCheckpoint(offset: 5, metadata: metadata) == OffsetCheckpoint(next: 5, pending: []))
     }
 
-    @Test func damagedKafkaCommitMetadataNeverMovesTheResumeOffset() {
+    @Test("corrupted Kafka commit metadata never changes the offset at which a consumer resumes")
+    func damagedKafkaCommitMetadataNeverMovesTheResumeOffset() {
         var random = SeededRandom(seed: 1)
         let words = ["5", "6", "70", "-1", "", "x", "9223372036854775807", "99999999999999999999"]
         for _ in 0..<2_000 {
@@ -88,7 +94,8 @@ struct KafkaMachineTests {
         #expect((10...20).contains(later.count))
     }
 
-    @Test func theSizeLimitForKafkaOffsetCommitsGrowsBackAfterARefusal() {
+    @Test("a Kafka consumer's limit on commit metadata grows back after the broker refuses a commit")
+    func theSizeLimitForKafkaOffsetCommitsGrowsBackAfterARefusal() {
         var limit = CommitLimitMachine()
         let start = LoopInstant(nanoseconds: 0)
         let results = [1, 0].map { limit.refuse(count: $0, at: start) }
@@ -120,7 +127,7 @@ struct KafkaMachineTests {
         #expect(plan.warnings(settings: ["retention.ms": "1000000000"], replicas: 3) == [])
     }
 
-    @Test("a topic plan gives the creation command, and warns of unsafe settings")
+    @Test("Kafka topic checks give the command that creates the topic, and warn of unsafe settings")
     func theTopicPlanNamesWhatIsNeeded() {
         var plan = KafkaTopicPlan(.init("demo.task", purpose: .tasks), partitions: 12, replication: nil)
         plan.brokers = 5

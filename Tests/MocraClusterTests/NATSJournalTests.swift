@@ -5,7 +5,8 @@ import Testing
 @testable import MocraBrokers
 
 struct NATSJournalTests {
-    @Test func aNATSJournalReturnsRecordsOfAnySizeInOrderInBoundedBatches() async throws {
+    @Test("a shard journal on NATS returns records of any size in order, in batches of bounded size")
+    func aNATSJournalReturnsRecordsOfAnySizeInOrderInBoundedBatches() async throws {
         let sizes = Array(0..<316) + Array(repeating: 500_000, count: 32) + [1, 2, 3]
         let records = sizes.enumerated().map { [UInt8](repeating: UInt8($0.offset % 256), count: $0.element) }
         let reads = try await onThread {

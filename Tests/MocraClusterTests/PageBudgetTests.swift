@@ -4,7 +4,9 @@ import Testing
 @testable import MocraEngine
 
 @Suite struct PageBudgetTests {
-    @Test(arguments: 1...50 as ClosedRange<UInt64>)
+    @Test(
+        "a sharded run fetches exactly its page limit, despite lost messages and restarts",
+        arguments: 1...50 as ClosedRange<UInt64>)
     func shardsUseExactlyThePageBudgetDespiteLostMessagesAndRestarts(seed: UInt64) {
         var random = RandomSource(seed: seed)
         func chance(_ share: Double) -> Bool { Double.random(in: 0..<1, using: &random) < share }

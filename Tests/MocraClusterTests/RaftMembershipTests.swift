@@ -10,7 +10,8 @@ import Testing
 
 @Suite(RaftFixture.Scope())
 struct RaftMembershipTests {
-    @Test func aLearnerReplacesARemovedVoter() async throws {
+    @Test("a Raft learner is promoted when a voter is removed from the cluster")
+    func aLearnerReplacesARemovedVoter() async throws {
         let fixture = try #require(RaftFixture.current)
         let members = try await fixture.cluster(4)
         let learner = try #require(members.first(where: { $0.status.role == .learner }))
@@ -37,7 +38,8 @@ struct RaftMembershipTests {
         try await restarted.wait { $0.error?.contains("remove its raft directory") == true }
     }
 
-    @Test func nodesJoinByRequestAndByInvitation() async throws {
+    @Test("a node can ask to join a Raft cluster, or be added by an existing member")
+    func nodesJoinByRequestAndByInvitation() async throws {
         let fixture = try #require(RaftFixture.current)
         let founder = try await fixture.start(fixture.options("a"))
         #expect(founder.status.role == .leader && founder.status.generation == 1)
@@ -61,7 +63,9 @@ struct RaftMembershipTests {
         withExtendedLifetime(nobody) {}
     }
 
-    @Test(arguments: [true, false])
+    @Test(
+        "a node whose data was wiped rejoins its Raft cluster with a new ID that replaces the old one",
+        arguments: [true, false])
     func aWipedNodeRejoinsRaftInPlaceOfItsOldIdentity(keepsAddress: Bool) async throws {
         let fixture = try #require(RaftFixture.current)
         var members = try await fixture.cluster()
@@ -78,7 +82,8 @@ struct RaftMembershipTests {
         #expect(try await members[0].read() == ["one"])
     }
 
-    @Test func aMemberMayChangeItsAddressButNotItsName() async throws {
+    @Test("a Raft member can restart with a new address, but not with a new name")
+    func aMemberMayChangeItsAddressButNotItsName() async throws {
         let fixture = try #require(RaftFixture.current)
         let members = try await fixture.cluster()
         await members[2].node.stop()
@@ -95,7 +100,8 @@ struct RaftMembershipTests {
         #expect(moved.id == members[2].id)
     }
 
-    @Test func duplicateNamesAndOtherClustersAreRefused() async throws {
+    @Test("a Raft cluster refuses a node with a duplicate name or from another cluster")
+    func duplicateNamesAndOtherClustersAreRefused() async throws {
         let fixture = try #require(RaftFixture.current)
         let members = try await fixture.cluster(2)
         let address = members[0].options.address
@@ -116,7 +122,8 @@ struct RaftMembershipTests {
         #expect(Set(members[0].status.members.map(\.id)) == Set(members.map(\.id)))
     }
 
-    @Test func aRecoveredRaftClusterRefusesOldMembersUntilTheyAreWiped() async throws {
+    @Test("a Raft cluster recovered from a backup refuses its old members until their data is wiped")
+    func aRecoveredRaftClusterRefusesOldMembersUntilTheyAreWiped() async throws {
         let fixture = try #require(RaftFixture.current)
         let members = try await fixture.cluster()
         try await members[0].write("one")

@@ -7,7 +7,8 @@ import Testing
 
 @Suite(RaftFixture.Scope())
 struct RaftReplicationTests {
-    @Test func concurrentWritesApplyOnceThroughLeaderChanges() async throws {
+    @Test("concurrent Raft writes each apply once, despite leader changes")
+    func concurrentWritesApplyOnceThroughLeaderChanges() async throws {
         let fixture = try #require(RaftFixture.current)
         let members = try await fixture.cluster()
         let isDone = Locked(false)
@@ -43,7 +44,8 @@ struct RaftReplicationTests {
         }
     }
 
-    @Test func writesSurviveAFailedLeaderAndStopWithoutAQuorum() async throws {
+    @Test("Raft writes continue after the leader fails, and stop when there is no quorum")
+    func writesSurviveAFailedLeaderAndStopWithoutAQuorum() async throws {
         let fixture = try #require(RaftFixture.current)
         let members = try await fixture.cluster()
         try await members[1].write("one")
@@ -82,7 +84,8 @@ struct RaftReplicationTests {
         return options
     }
 
-    @Test func aLaggingMemberCatchesUpFromAChunkedSnapshotAndRestartsFromIt() async throws {
+    @Test("a lagging Raft member catches up from a chunked snapshot, and can restart from it")
+    func aLaggingMemberCatchesUpFromAChunkedSnapshotAndRestartsFromIt() async throws {
         let fixture = try #require(RaftFixture.current)
         let members = try await fixture.cluster { $0.snapshotInterval = 8 }
         await members[2].node.stop()
@@ -106,7 +109,8 @@ struct RaftReplicationTests {
         for member in restarted { #expect(try await member.read() == expected) }
     }
 
-    @Test func callsBetweenRaftMembersAreDeliveredWithinSizeAndTimeLimits() async throws {
+    @Test("RPCs between Raft members are delivered, and fail beyond their size limit or timeout")
+    func callsBetweenRaftMembersAreDeliveredWithinSizeAndTimeLimits() async throws {
         let fixture = try #require(RaftFixture.current)
         let members = try await fixture.cluster(2)
         let (caller, callee) = (members[0].node, members[1])
@@ -169,7 +173,8 @@ struct RaftReplicationTests {
         }
     }
 
-    @Test func theLeastRecentlyUsedSessionIsEvicted() {
+    @Test("the least recently used Raft client session is evicted at the session limit")
+    func theLeastRecentlyUsedSessionIsEvicted() {
         var sessions = ClientSessions()
         func admit(_ client: Int, at index: Int) -> Bool {
             sessions.admit(

@@ -32,7 +32,8 @@ struct RaftStoreTests {
         return try #require(try store.load())
     }
 
-    @Test func aWriteReplacesTheConflictingSuffixAndASnapshotTheWholeLog() throws {
+    @Test("the Raft store overwrites conflicting entries, and a snapshot replaces the whole log")
+    func aWriteReplacesTheConflictingSuffixAndASnapshotTheWholeLog() throws {
         let directory = try TemporaryDirectory()
         try fill(directory.path)
         let state = HardState(term: 2, vote: 7, commit: 5)

@@ -84,7 +84,7 @@ struct RaftTransportTests {
         options.tlsCA = "\(roots ?? directory)/ca.pem"
     }
 
-    @Test("mutual TLS admits only a trusted certificate with the peer's own name")
+    @Test("Raft's mutual TLS admits only a trusted certificate that bears the peer's own name")
     func mutualTLSAdmitsOnlyTheNamedHoldersOfItsCertificates() async throws {
         let fixture = try #require(RaftFixture.current)
         let (ours, theirs) = (fixture.directory.file("ours"), fixture.directory.file("theirs"))
@@ -114,7 +114,8 @@ struct RaftTransportTests {
         #expect(members[0].status.members.count == 2)
     }
 
-    @Test func certificatesAreNeverOverwrittenAndKeysArePrivate() async throws {
+    @Test("generating cluster certificates overwrites no file, and only the owner can read the keys")
+    func certificatesAreNeverOverwrittenAndKeysArePrivate() async throws {
         let directory = try TemporaryDirectory()
         func make(_ nodes: String...) async -> String {
             await failureText {

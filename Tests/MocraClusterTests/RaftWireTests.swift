@@ -63,7 +63,9 @@ struct RaftWireTests {
         return frames
     }
 
-    @Test(arguments: [1, 3, 64, 1 << 20])
+    @Test(
+        "every kind of Raft frame survives a round trip, wherever the bytes are split",
+        arguments: [1, 3, 64, 1 << 20])
     func everyFrameRoundTrips(pieceBytes: Int) throws {
         #expect(try Self.decode(Self.encode(Self.frames), pieceBytes: pieceBytes) == Self.frames)
     }
@@ -78,7 +80,8 @@ struct RaftWireTests {
             Self.encode([.message(term: 2, append)]) == [0, 0, 0, 12, 4, 2, 5, 172, 2, 1, 6, 1, 2, 1, 1, 9])
     }
 
-    @Test func everyTruncatedFrameIsRejected() {
+    @Test("a Raft frame truncated at any byte is rejected")
+    func everyTruncatedFrameIsRejected() {
         for frame in Self.frames {
             let body = Self.encode([frame]).dropFirst(4)
             for count in 0..<body.count {
@@ -89,7 +92,8 @@ struct RaftWireTests {
         }
     }
 
-    @Test func mutatedFramesAreRejectedOrRoundTrip() throws {
+    @Test("a randomly corrupted Raft frame is rejected, or survives a round trip")
+    func mutatedFramesAreRejectedOrRoundTrip() throws {
         var random = SeededRandom(seed: 1)
         let seeds = Self.frames.map { Self.encode([$0]) }
         var (accepted, rejected) = (0, 0)
@@ -135,7 +139,8 @@ struct RaftWireTests {
         check("accept") { $0.member = MemberIdentity(clusterID: "id", generation: 2, id: 8, joinedIndex: 5) }
     }
 
-    @Test func aDamagedOrReorderedSnapshotIsRefused() throws {
+    @Test("a Raft snapshot with a bad checksum or chunks out of order is refused")
+    func aDamagedOrReorderedSnapshotIsRefused() throws {
         var receiver = SnapshotReceiver()
         func add(_ data: [UInt8], at offset: UInt64, checksum: [UInt8] = []) throws -> [UInt8]? {
             let chunk = SnapshotChunk(

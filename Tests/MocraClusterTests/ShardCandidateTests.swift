@@ -42,7 +42,8 @@ import Testing
         }
     }
 
-    @Test func aNodeWithAFaultLosesItsShardsUntilItRecovers() {
+    @Test("a node that cannot use the broker loses its shards, and gets shards again once it recovers")
+    func aNodeWithAFaultLosesItsShardsUntilItRecovers() {
         var cluster = Cluster()
         _ = cluster.state.apply(.setFault(member: 2, fault: .broker))
         cluster.settle()
@@ -52,7 +53,8 @@ import Testing
         #expect(cluster.owners == [1, 2, 3])
     }
 
-    @Test func noShardMovesWhenAllNodesFailAndRecoverOneByOne() {
+    @Test("no shard moves when all nodes lose the broker and then recover one by one")
+    func noShardMovesWhenAllNodesFailAndRecoverOneByOne() {
         var cluster = Cluster()
         let before = cluster.state.shards!.handovers
         for member: MemberID in 1...3 { _ = cluster.state.apply(.setFault(member: member, fault: .broker)) }
@@ -65,7 +67,8 @@ import Testing
         #expect(cluster.state.shards!.handovers == before)
     }
 
-    @Test func duringAnUpgradeShardsStayOnNodesWithTheOldestRunsModuleVersion() {
+    @Test("during a rolling upgrade, shards stay on nodes that have the oldest run's module version")
+    func duringAnUpgradeShardsStayOnNodesWithTheOldestRunsModuleVersion() {
         var cluster = Cluster()
         cluster.submit("a")
         for (upgraded, owners): (MemberID, Set<MemberID?>) in [(1, [2, 3]), (2, [3])] {
@@ -80,7 +83,7 @@ import Testing
         #expect(cluster.owners == [1, 2, 3])
     }
 
-    @Test("at the first command version, a module upgrade moves no shards")
+    @Test("a module upgrade moves no shards in a cluster that uses the first protocol version")
     func aClusterOfTheFirstVersionPlacesShardsAsItsOldMembersDo() {
         var cluster = Cluster(version: CommandVersion.initial)
         cluster.submit("a")

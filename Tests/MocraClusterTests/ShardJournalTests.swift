@@ -39,7 +39,8 @@ import Testing
         return reason
     }
 
-    @Test func aJournalReaderStopsAtTheEndThatItFirstSawAndLaterResumesThere() throws {
+    @Test("a shard journal's reader stops at the end that it first saw, and a later one continues there")
+    func aJournalReaderStopsAtTheEndThatItFirstSawAndLaterResumesThere() throws {
         let (log, copy) = (MemoryLog(), MemoryStore())
         let journal = try trimmedOwner(log)
         let (prefix, sequence) = (try JournalPrefix(of: log), journal.sequence)
@@ -52,7 +53,8 @@ import Testing
         #expect(try late.contents() == journal.contents())
     }
 
-    @Test func journalReplaySkipsARecordOfAnOlderEpochEvenIfItIsNextInSequence() throws {
+    @Test("replay of a shard's journal skips a former owner's record, even if its sequence number is next")
+    func journalReplaySkipsARecordOfAnOlderEpochEvenIfItIsNextInSequence() throws {
         var replay = JournalReplayMachine(JournalPosition(offset: 0))
         _ = try replay.read(JournalRecord(kind: .marker, epoch: epoch(2)))
         let late = JournalRecord(kind: .commit, epoch: epoch(1), sequence: 2, payload: [7])
@@ -61,7 +63,8 @@ import Testing
         #expect(try replay.read(current) == .save(payload: [8]))
     }
 
-    @Test func aShardsFormerOwnerCannotCommitToItsJournal() throws {
+    @Test("a shard's former owner is fenced off from committing to the shard's journal")
+    func aShardsFormerOwnerCannotCommitToItsJournal() throws {
         let log = MemoryLog()
         let first = try owner(log, 1)
         try put(1, 1, in: first)
@@ -74,7 +77,7 @@ import Testing
     }
 
     @Test(
-        "a commit applies once if its append is lost, delayed or duplicated",
+        "a commit to a shard's journal applies once if its append is lost, delayed or duplicated",
         arguments: MemoryLog.Fault.allCases)
     func aCommitCountsOnceWhateverBecomesOfItsAppend(fault: MemoryLog.Fault) throws {
         let appends = Atomic(0)
@@ -89,7 +92,7 @@ import Testing
         #expect(try next.local.value(.seen, next.keys.lowerBound + [1]) == [2])
     }
 
-    @Test("a new owner's marker discards the previous owner's unfinished commit")
+    @Test("a shard's new owner discards the previous owner's partly written commit")
     func aMarkerDiscardsAnUnfinishedCommit() throws {
         let appends = Atomic(0)
         let log = MemoryLog { 3...6 ~= appends.add(1, ordering: .relaxed).newValue ? .lostRecord : nil }
@@ -108,7 +111,8 @@ import Testing
         #expect(try owner(log, 2).contents() == journal.contents())
     }
 
-    @Test func trimmedJournalRecordsThatReappearAreSkipped() throws {
+    @Test("replay of a shard's journal skips trimmed records that the broker brings back")
+    func trimmedJournalRecordsThatReappearAreSkipped() throws {
         let log = MemoryLog()
         let first = try trimmedOwner(log)
         // The first owner leaves half a snapshot, with a row that the second one deletes.
@@ -143,7 +147,8 @@ import Testing
         #expect(try owner(log, 3).contents() == journal.contents())
     }
 
-    @Test func aJournalShrinksOnceMostOfItsRunsAreDeleted() async throws {
+    @Test("a shard's journal is compacted once the runs that hold most of its data are deleted")
+    func aJournalShrinksOnceMostOfItsRunsAreDeleted() async throws {
         let log = MemoryLog()
         let journal = try owner(log, 1)
         let store = try ShardStore(journal)
@@ -169,7 +174,8 @@ import Testing
         #expect(try owner(log, 2).contents() == journal.contents())
     }
 
-    @Test func aJournalIsNotCompactedWhileItIsSmallRelativeToItsURLCount() async throws {
+    @Test("a shard's journal is not compacted while it is small for the number of URLs that it holds")
+    func aJournalIsNotCompactedWhileItIsSmallRelativeToItsURLCount() async throws {
         let log = MemoryLog()
         let journal = try owner(log, 1)
         let store = try ShardStore(journal) { _ in 100 }
@@ -186,7 +192,8 @@ import Testing
         #expect(try owner(log, 2).contents() == journal.contents())
     }
 
-    @Test func aRestartedNodeReplaysOnlyJournalRecordsThatItsShardCopyLacks() throws {
+    @Test("a restarted node replays only the journal records that its local copy of a shard lacks")
+    func aRestartedNodeReplaysOnlyJournalRecordsThatItsShardCopyLacks() throws {
         let (log, local) = (MemoryLog(), MemoryStore())
         let first = try owner(log, 1, local: local)
         for number in 0..<5 { try put(number, 1, in: first) }
@@ -196,7 +203,8 @@ import Testing
         #expect(try owner(log, 3, local: local).contents() == second.contents())
     }
 
-    @Test func aShardCopyOlderThanTheJournalOrFromAnotherClusterIsReplaced() throws {
+    @Test("a local copy of a shard is replaced if it predates the journal or belongs to another cluster")
+    func aShardCopyOlderThanTheJournalOrFromAnotherClusterIsReplaced() throws {
         let (log, behind, foreign) = (MemoryLog(), MemoryStore(), MemoryStore())
         try put(200, 1, in: try owner(MemoryLog(), 1, local: behind))
         try put(201, 1, in: try owner(MemoryLog(), 1, local: foreign))
@@ -207,7 +215,8 @@ import Testing
         #expect(try other.contents().isEmpty)
     }
 
-    @Test func aJournalWithMissingRecordsIsRefused() throws {
+    @Test("replay of a shard's journal fails with a reason if records are missing")
+    func aJournalWithMissingRecordsIsRefused() throws {
         let log = MemoryLog()
         let journal = try trimmedOwner(log)
         for number in 0..<2 { try put(number, 0, in: journal) }
@@ -253,7 +262,8 @@ import Testing
         }
     }
 
-    @Test func mutatedRecordsAndLinkBatchesAreDecodedOrRefused() throws {
+    @Test("randomly corrupted journal records and cross-shard link batches decode or fail without a crash")
+    func mutatedRecordsAndLinkBatchesAreDecodedOrRefused() throws {
         let source = MemoryLog()
         _ = try trimmedOwner(source)
         var batch = LinkBatch(run: "r", sender: 1, receiver: 2, steps: 3)

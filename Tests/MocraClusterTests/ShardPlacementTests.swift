@@ -18,7 +18,8 @@ import Testing
         return zip(before, table.shards).count { $0 != $1.owner }
     }
 
-    @Test func shardsAreBalancedWithTheFewestMoves() {
+    @Test("when a node joins or leaves, shards are rebalanced evenly with the fewest moves")
+    func shardsAreBalancedWithTheFewestMoves() {
         var (table, random) = (ShardTable(count: 64, key: []), RandomSource(seed: 1))
         var members: Set<MemberID> = [0]
         _ = settle(&table, live: members, accepting: members)
@@ -51,7 +52,8 @@ import Testing
         }
     }
 
-    @Test func aLiveOwnerKeepsItsShardUntilItReleasesTheCurrentEpoch() {
+    @Test("a live node keeps its shard until it releases it with the current fencing token")
+    func aLiveOwnerKeepsItsShardUntilItReleasesTheCurrentEpoch() {
         var table = ShardTable(count: 1, key: [])
         table.rebalance(live: [1], accepting: [1])
         #expect(table.apply(.acquire(shard: 0, member: 2), epoch: epoch(1)) == .stale)
@@ -70,7 +72,8 @@ import Testing
         #expect(table.shards[0].owner == 2 && table.shards[0].epoch == nil && table.handovers == 1)
     }
 
-    @Test func aShardedRunEndsOnceRepeatedPollsFindEveryShardIdleAndClosed() {
+    @Test("a sharded run ends once repeated polls find every shard idle with no new links")
+    func aShardedRunEndsOnceRepeatedPollsFindEveryShardIdleAndClosed() {
         func round(arrivals: Int = 0, isClosed: Bool = false) -> [PartObservation?] {
             [0, arrivals].map {
                 PartObservation(

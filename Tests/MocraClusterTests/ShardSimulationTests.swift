@@ -22,7 +22,7 @@ import Testing
         try ShardSimulation(seed: 1, nodes: 100, shards: 256, pages: 1_000).run()
     }
 
-    @Test("the simulation detects a coordinator that ends a run after one idle round")
+    @Test("the cluster simulation catches a planted bug that ends a run after a single idle poll")
     func endingAfterOneIdleRoundIsCaught() {
         let isCaught = (1...2_000).contains { (seed: UInt64) in
             let simulation = ShardSimulation(seed: seed, nodes: 3, shards: 4, pages: 4)

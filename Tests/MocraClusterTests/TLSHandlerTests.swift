@@ -54,7 +54,8 @@ struct TLSHandlerTests {
         }
     }
 
-    @Test(arguments: UInt64(1)...20)
+    @Test(
+        "the TLS handler delivers every byte, wherever the TLS records are split", arguments: UInt64(1)...20)
     func everyByteArrivesHoweverTLSRecordsAreSplit(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let pair = try Pair(seed: seed)
@@ -74,7 +75,8 @@ struct TLSHandlerTests {
         #expect(!pair.server.isActive && !pair.client.isActive)
     }
 
-    @Test func untrustedClientDeliversNothing() throws {
+    @Test("the TLS handler delivers no data from a client with an untrusted certificate")
+    func untrustedClientDeliversNothing() throws {
         let pair = try Pair(seed: 1, serverTrusts: "theirs")
         pair.client.writeAndFlush(ByteBuffer(string: "hello"), promise: nil)
         let error = try #require(throws: TLSError.self) { try pair.exchange() }

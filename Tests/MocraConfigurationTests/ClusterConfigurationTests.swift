@@ -52,7 +52,7 @@ struct ClusterConfigurationTests {
         #expect(!EngineConfiguration.keys.contains { $0.shown(in: found).contains("sesame") })
     }
 
-    @Test func `credentials come from files, and a URL's are masked`() throws {
+    @Test func `credentials come from files, and a broker URL's password is masked when shown`() throws {
         let folder = try TemporaryDirectory()
         var configuration = EngineConfiguration()
         try configuration.set("channel_config.nats.url", "nats://u:sesame@a:1,nats://u:sesame@b:1")

@@ -27,7 +27,10 @@ struct ConfigurationLayersTests {
         }
     }
 
-    @Test func `a later configuration source wins, and each value records its source`() throws {
+    @Test
+    func `flags override environment variables, which override files, and each setting records its source`()
+        throws
+    {
         let toml = """
             name = "shop"
             [politeness]
@@ -169,7 +172,7 @@ struct ConfigurationLayersTests {
         }
     }
 
-    @Test func `a secret is never printed, even in an error`() throws {
+    @Test func `a secret setting is masked when shown, and omitted from configuration errors`() throws {
         let found = try layers("[api]\nport = 0\napi_key = \"sesame-open\"")
         let key = try #require(EngineConfiguration.keys.first { $0.name == "api.api_key" })
         #expect(key.shown(in: found.configuration) == "********")
@@ -177,7 +180,7 @@ struct ConfigurationLayersTests {
         #expect(wrong.count == 2 && !wrong.joined().contains("ven") && !wrong.joined().contains("1234"))
     }
 
-    @Test func `a Rust mocra configuration converts to a valid one`() throws {
+    @Test func `a configuration file for the Rust version of mocra migrates to a valid one`() throws {
         let old = """
             name = "Crawler.Prod"
             [api]
@@ -238,7 +241,7 @@ struct ConfigurationLayersTests {
             page.hasSuffix(EngineConfiguration.reference), "mocra config reference prints it as it is now")
     }
 
-    @Test func `the schema has every key, with its range`() throws {
+    @Test func `the configuration's JSON Schema gives every key a description and a type`() throws {
         let schema = try JSONSerialization.jsonObject(with: Data(EngineConfiguration.schema.utf8))
         let parts = ConfigurationPart.allCases.map { (name: $0.rawValue, doc: $0.doc) }
         for key in EngineConfiguration.keys.map({ (name: $0.name, doc: $0.doc) }) + parts {
@@ -285,7 +288,9 @@ struct ConfigurationLayersTests {
     @Test(arguments: [
         "[sync]", "[channel_config.blob_storage]", "[channel_config]\nfederation_request_namespaces = []",
         "[[logger.outputs]]\ntype = \"kafka\"",
-    ]) func `settings without an implementation are refused`(toml: String) throws {
+    ]) func `a configuration section for an unimplemented feature is refused as not available`(toml: String)
+        throws
+    {
         #expect(try faults(toml).map { $0.contains("not available in this version") } == [true])
     }
 }

@@ -99,7 +99,10 @@ struct ConfigurationTests {
         #expect(EngineConfiguration().validate().isEmpty)
     }
 
-    @Test func `a setting uses its key's default unit unless the value gives a unit`() throws {
+    @Test
+    func `a setting given as a bare number uses its default unit, and one with a suffix uses that unit`()
+        throws
+    {
         var configuration = EngineConfiguration()
         try configuration.set("politeness.delay_ms", "250")
         #expect(configuration.politeness.delayMs == 250)
@@ -142,7 +145,9 @@ struct ConfigurationTests {
         ("download_config.pool_size", "1s"),
         ("download_config.user_agent", "a\r\nX-Evil: 1"),
         ("download_config.accept_encoding", "gzip\r\nX-Evil: 1"), ("frontier.max_depth", "none"),
-    ]) func `an invalid value changes nothing, and the error gives the valid ones`(key: String, value: String)
+    ]) func `an invalid setting changes nothing, and its error lists the accepted values`(
+        key: String, value: String
+    )
         throws
     {
         var configuration = EngineConfiguration()
@@ -154,7 +159,7 @@ struct ConfigurationTests {
         #expect(error.description.hasPrefix(key + ": found \"") && !error.description.contains("\n"))
     }
 
-    @Test func `an unknown key names the nearest one, if any is near`() throws {
+    @Test func `the error for a misspelled configuration key suggests the closest key`() throws {
         var configuration = EngineConfiguration()
         let typo = try #require(throws: ConfigurationError.self) {
             try configuration.set("politeness.dealy_ms", "1")

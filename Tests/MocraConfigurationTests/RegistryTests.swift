@@ -83,12 +83,14 @@ import Testing
         #expect(try faults(line).contains("a local path"))
     }
 
-    @Test(arguments: [
-        ("items.CSV.gz", "csv"), ("pages.warc.gz", "warc"), ("-", "jsonl"), ("items.json", "jsonl"),
-        ("a:b.csv", "csv"), ("./s3://x", "jsonl"), ("HTTPS://example.org/items.csv", "http"),
-        ("postgres:items", "postgres"), ("kafka+tls://k/items", "kafka"), ("ledger://sales", "ledger"),
-        ("sales.ldg", "ledger"),
-    ])
+    @Test(
+        "an output's file extension or URL scheme selects the matching sink type",
+        arguments: [
+            ("items.CSV.gz", "csv"), ("pages.warc.gz", "warc"), ("-", "jsonl"), ("items.json", "jsonl"),
+            ("a:b.csv", "csv"), ("./s3://x", "jsonl"), ("HTTPS://example.org/items.csv", "http"),
+            ("postgres:items", "postgres"), ("kafka+tls://k/items", "kafka"), ("ledger://sales", "ledger"),
+            ("sales.ldg", "ledger"),
+        ])
     func anOutputDestinationSelectsTheMatchingSinkType(destination: String, type: String) throws {
         #expect(try layers("").registry.sink(for: SinkDestination(destination)).type == type)
     }
@@ -126,7 +128,8 @@ import Testing
         }
     }
 
-    @Test func unknownDownloaderIsRefused() throws {
+    @Test("a configuration that names an unregistered downloader is refused")
+    func unknownDownloaderIsRefused() throws {
         #expect(try faults("[downloaders.browser]").contains("downloaders.browser: no such downloader"))
     }
 

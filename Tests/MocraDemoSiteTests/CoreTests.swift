@@ -35,13 +35,14 @@ import Testing
     // MARK: - Random numbers and compression
 
     /// The first numbers for the seed 1234567, as published with the reference implementation.
-    @Test func splitMixGivesTheReferenceNumbers() {
+    @Test("the SplitMix64 generator matches the reference implementation's output")
+    func splitMixGivesTheReferenceNumbers() {
         var random = SplitMix64(seed: 1_234_567)
         let numbers = [random.next(), random.next(), random.next()]
         #expect(numbers == [6_457_827_717_110_365_317, 3_203_168_211_198_807_973, 9_817_491_932_198_370_423])
     }
 
-    @Test("CRC-32 gives the standard check value")
+    @Test("the demo site's CRC-32 gives the standard check value")
     func crcIsThatOfTheStandardsCheckValue() {
         #expect(Compression.crc32(Array("123456789".utf8)) == 0xCBF4_3926)
     }
@@ -72,7 +73,7 @@ import Testing
     }
 
     /// The checksum of this text is widely published. RFC 1950 defines the algorithm.
-    @Test("zlib output ends with the correct Adler-32 checksum")
+    @Test("the demo site's zlib output ends with the correct Adler-32 checksum")
     func theAdlerSumIsRight() {
         #expect(Array(Compression.zlib(Array("Wikipedia".utf8)).suffix(4)) == [0x11, 0xE6, 0x03, 0x98])
     }
@@ -102,7 +103,7 @@ import Testing
     // MARK: - Links
 
     @Test(
-        "a relative link gives the path from its page to its target",
+        "the demo site writes a relative link as the path from its page to its target",
         arguments: [
             ("/a/b/c.html", "/a/b/d.html", "d.html"), ("/a/b/c.html", "/a/x/d.html", "../x/d.html"),
             ("/a/b/c.html", "/", "../../"), ("/a/b/c.html", "/a/b/", "./"), ("/", "/x", "x"),
@@ -119,7 +120,9 @@ import Testing
         #expect(Href.text(.absolute, DemoURL(0, "/a"), from: DemoURL(0, "/"), authorities) == expected)
     }
 
-    @Test("every form of a link resolves to its target", arguments: HrefForm.allCases)
+    @Test(
+        "every style of href that the demo site generates resolves to its target",
+        arguments: HrefForm.allCases)
     func everySpellingMeansItsTarget(_ form: HrefForm) throws {
         let authorities = (1...2).map { Authority(host: "127.0.0.\($0)", port: 8080) }
         let pages = ["/", "/a/b/c.html", "/a/caf%C3%A9/"]
@@ -163,7 +166,7 @@ import Testing
         #expect(PlainRobots(response).allows(target) == expected)
     }
 
-    @Test("a robots.txt with a group for mocra disallows other crawlers")
+    @Test("the demo site's robots.txt with a group for mocra disallows all other crawlers")
     func otherCrawlersAreShutOutOfTheSiteWithAnOwnGroup() {
         #expect(!DemoRobots.ownGroup.allows("/", product: "othercrawler"))
         #expect(!DemoRobots.ownGroup.allows("/", product: "unheard-of"))
@@ -180,7 +183,9 @@ import Testing
     }
 
     /// The two ports have different numbers of digits.
-    @Test("pages served on different ports differ only in the port number", arguments: Scenario.allCases)
+    @Test(
+        "demo site pages served on different ports differ only in the port number",
+        arguments: Scenario.allCases)
     func thePortChangesNothingElse(_ scenario: Scenario) {
         let short = Self.web(scenario, port: 90)
         let long = Self.web(scenario, port: 60_090)
@@ -213,7 +218,7 @@ import Testing
         #expect(Self.web(.mixed).plan(DemoURL(0, target)).status == 404)
     }
 
-    @Test("each crawler trap keeps linking to new pages")
+    @Test("each of the demo site's crawler traps keeps linking to new pages")
     func trapsGoOnForever() throws {
         let web = Self.web(.traps)
         for prefix in web.trapURLPrefixes {

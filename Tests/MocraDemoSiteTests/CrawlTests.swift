@@ -34,7 +34,7 @@ import Testing
     }
 
     @Test(
-        "an independent crawl finds exactly the URLs that the demo site lists",
+        "an independent crawler finds exactly the URLs in the demo site's expected results",
         arguments: [Scenario.plain, .mixed], TestSize.pick([2], full: [1, 2, 8]))
     func aCorrectCrawlReachesExactlyTheTruth(_ scenario: Scenario, _ hosts: Int) async throws {
         let site = try await start(scenario, hosts: hosts)
@@ -44,14 +44,14 @@ import Testing
         await site.shutdown()
     }
 
-    @Test("a crawl from the first index page alone finds every listed URL")
+    @Test("a crawl from the demo site's start URL alone finds every URL that the site expects")
     func theFirstIndexAloneLeadsEverywhere() async throws {
         let site = try await start(.mixed)
         try await check(crawl([site.startURL], site.truth), site.truth)
         await site.shutdown()
     }
 
-    @Test("a crawl of the hostile site finds its listed pages and broken responses")
+    @Test("a crawl of the hostile demo site finds its expected pages and broken responses")
     func aHostileSiteIsReachedBesideItsBrokenAnswers() async throws {
         let site = try await start(.hostile)
         let truth = site.truth

@@ -31,7 +31,7 @@ import Testing
     // MARK: - Delivery
 
     @Test(
-        "a response is compressed only if the client accepts that encoding",
+        "the demo site compresses a response only if the client accepts that encoding",
         arguments: [
             ("gzip", "gzip"), ("gzip-chunked", "gzip"), ("deflate", "deflate"), ("large-gzip", "gzip"),
         ])
@@ -51,7 +51,7 @@ import Testing
         await site.shutdown()
     }
 
-    @Test("demo pages use chunked, close-delimited and fixed-length framing as named")
+    @Test("the demo site serves chunked, close-delimited and fixed-length responses")
     func framings() async throws {
         let site = try await start()
         let chunked = try get(site, "/served/chunked.html")
@@ -72,7 +72,7 @@ import Testing
         await site.shutdown()
     }
 
-    @Test("slow and dripping pages take at least their configured time")
+    @Test("the demo site's slow and trickling pages take at least their configured time")
     func slowAndDrippingPagesTakeTheirTime() async throws {
         let site = try await start(timing: DemoTiming(slowFirstByteMs: 120, dripTotalMs: 200))
         let slow = try get(site, "/served/slow.html")
@@ -85,7 +85,7 @@ import Testing
         await site.shutdown()
     }
 
-    @Test("a transient error page succeeds after its set number of attempts")
+    @Test("a demo page with a transient error succeeds after its configured number of attempts")
     func faultsHealAfterTheirNumberOfTries() async throws {
         let site = try await start(timing: DemoTiming(retryAfterSeconds: 7))
         let expected: [String: [Int]] = [
@@ -109,7 +109,9 @@ import Testing
         await site.shutdown()
     }
 
-    @Test("each hostile page sends its defect, and the server keeps working", arguments: Breakage.allCases)
+    @Test(
+        "each of the demo site's broken pages sends its malformed response, and the server survives",
+        arguments: Breakage.allCases)
     func brokenAnswersAreBroken(_ breakage: Breakage) async throws {
         let site = try await start(.hostile)
         let target = "/broken/\(breakage.rawValue).html"
@@ -147,7 +149,8 @@ import Testing
         await site.shutdown()
     }
 
-    @Test func pipelinedRequestsAreAnsweredInOrder() async throws {
+    @Test("the demo site responds to pipelined requests in order")
+    func pipelinedRequestsAreAnsweredInOrder() async throws {
         let site = try await start(timing: DemoTiming(slowFirstByteMs: 30))
         let host = "Host: 127.0.0.1:\(site.port)\r\n"
         let targets =
@@ -210,7 +213,7 @@ import Testing
         try FileManager.default.removeItem(atPath: logPath)
     }
 
-    @Test("only the first host serves the control routes")
+    @Test("only the demo site's first host serves the expected results and the request log")
     func theControlPlacesAreOnTheFirstHostOnly() async throws {
         let site = try await DemoSite.start(DemoSiteConfiguration(hosts: 2, pages: 10, scenario: .plain))
         for target in ["/_truth.json", "/_log.json"] {
@@ -220,7 +223,7 @@ import Testing
         await site.shutdown()
     }
 
-    @Test("a full request log drops further entries and counts them")
+    @Test("the demo site's request log drops and counts further entries once it is full")
     func theLogIsBounded() throws {
         let log = try RequestLog(path: nil, capacity: 3)
         for number in 1...5 {
@@ -233,7 +236,8 @@ import Testing
         #expect(String(decoding: log.json(), as: UTF8.self).contains("\"path\":\"/\\u0001\\\\\""))
     }
 
-    @Test func aLogFileOnAFullDiskIsReported() async throws {
+    @Test("the demo site reports that its log file's disk is full, and keeps serving")
+    func aLogFileOnAFullDiskIsReported() async throws {
         let site = try await start(logPath: "/dev/full")
         #expect(try get(site, "/").status == 200)
         let log = String(decoding: try get(site, "/_log.json").body, as: UTF8.self)
@@ -244,7 +248,7 @@ import Testing
 
     // MARK: - Start-up and shutdown
 
-    @Test("a port in use is an error, and is free again after shutdown")
+    @Test("the demo site fails to start on a port in use, and frees its port at shutdown")
     func aTakenPortIsAnErrorAndIsFreeAfterTheEnd() async throws {
         let site = try await start(port: Int(try FreePort.next()))
         let taken = DemoSiteError.portTaken(host: "127.0.0.1", port: site.port)
@@ -299,7 +303,7 @@ import Testing
                 || problem.contains("need one"))
     }
 
-    @Test("many named sites share a few addresses through the Host header")
+    @Test("the demo site serves many virtual hosts on a few IP addresses by their Host header")
     func manySitesShareHostsByName() async throws {
         let site = try await DemoSite.start(
             DemoSiteConfiguration(
@@ -327,14 +331,15 @@ import Testing
         await site.shutdown()
     }
 
-    @Test func aLogFileThatCannotBeWrittenIsRefused() async {
+    @Test("the demo site fails to start if its log file cannot be written")
+    func aLogFileThatCannotBeWrittenIsRefused() async {
         let error = await #expect(throws: DemoSiteError.self) {
             try await start(logPath: "/nowhere/log.jsonl")
         }
         #expect(error == .logFile(path: "/nowhere/log.jsonl", reason: "No such file or directory"))
     }
 
-    @Test("shutdown aborts responses that are in flight")
+    @Test("the demo site's shutdown aborts responses in flight")
     func aShutdownEndsAnswersThatAreUnderWay() async throws {
         let site = try await start(timing: DemoTiming(slowFirstByteMs: 600_000))
         let port = site.port

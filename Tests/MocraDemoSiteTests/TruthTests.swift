@@ -24,7 +24,7 @@ import Testing
         return DemoURL(site, String(rest[slash...]))
     }
 
-    @Test("each URL that the demo site lists responds as listed", arguments: sizes)
+    @Test("each URL in the demo site's expected results returns the expected status", arguments: sizes)
     private func everyURLIsWhatTheTruthSays(_ size: Size) throws {
         let web = CoreTests.web(size.scenario, pages: size.pages, hosts: size.hosts)
         let truth = TruthWalk.truth(of: web)
@@ -56,7 +56,9 @@ import Testing
         }
     }
 
-    @Test("every link on a reachable page is in exactly one list of expected results", arguments: sizes)
+    @Test(
+        "every link on a reachable demo page is in exactly one category of the expected results",
+        arguments: sizes)
     private func everyLinkIsClassifiedOnce(_ size: Size) throws {
         let web = CoreTests.web(size.scenario, pages: size.pages, hosts: size.hosts)
         let truth = TruthWalk.truth(of: web)
@@ -84,7 +86,8 @@ import Testing
         }
     }
 
-    @Test("every page of the plain scenario is reachable", arguments: [(1, 2), (3, 300), (8, 400)])
+    @Test(
+        "every page of the demo site's plain scenario is reachable", arguments: [(1, 2), (3, 300), (8, 400)])
     func aPlainWebIsReachableAsAWhole(_ hosts: Int, _ pages: Int) {
         let truth = TruthWalk.truth(of: CoreTests.web(.plain, pages: pages, hosts: hosts))
         #expect(truth.reachable.count == pages)
@@ -93,7 +96,7 @@ import Testing
         )
     }
 
-    @Test("the mixed scenario has redirects, errors, robots rules and sitemap-only pages")
+    @Test("the demo site's mixed scenario has redirects, errors, robots rules and sitemap-only pages")
     func theMixedWebHasAllThereIs() {
         let truth = TruthWalk.truth(of: CoreTests.web(.mixed, pages: 400))
         #expect(truth.crawlDelay == ["127.0.0.5": 1])
@@ -117,7 +120,8 @@ import Testing
         #expect(truth.reachable.contains("http://127.0.0.3:8080/private/secret.html"))
     }
 
-    @Test func enablingDemoTrapsAddsOnlyTheirIndexPageToTheExpectedURLs() {
+    @Test("enabling the demo site's crawler traps adds only their index page to the expected URLs")
+    func enablingDemoTrapsAddsOnlyTheirIndexPageToTheExpectedURLs() {
         let mixed = TruthWalk.truth(of: CoreTests.web(.mixed))
         let traps = TruthWalk.truth(of: CoreTests.web(.traps))
         #expect(traps.traps.count == 12)

@@ -62,14 +62,15 @@ struct AdaptiveDelayTests {
         #expect(recovering == recovering.sorted(by: >) && recovering[11] == 1_000)
     }
 
-    @Test func `a lasting rise in latency becomes the host's new baseline`() {
+    @Test
+    func `a host's adaptive delay returns to normal once a lasting rise in latency becomes its baseline`() {
         var host = VirtualHost(askedMs: 1_000)
         host.answer(50, afterMs: 100)
         #expect(host.answer(20, afterMs: 1_000)[19] > 2_000)
         #expect(host.answer(200, afterMs: 1_000)[199] == 1_000)
     }
 
-    @Test func `refusals double the delay up to its limit, and successes shorten it`() {
+    @Test func `overload responses double a host's delay up to a limit, and successes shorten it`() {
         var host = VirtualHost(askedMs: 1_000, delayMsMax: 10_000)
         host.answer(10, afterMs: 50)
         let delays = (0..<5).map { _ in
@@ -81,7 +82,7 @@ struct AdaptiveDelayTests {
         #expect(recovering == [7_500, 5_625, 4_218, 3_163, 2_372, 1_779, 1_334, 1_000, 1_000])
     }
 
-    @Test func `concurrent requests count as one signal to slow down`() {
+    @Test func `overload responses to concurrent requests double a host's delay only once`() {
         var host = VirtualHost(askedMs: 1_000)
         let begun = host.now
         for _ in 0..<8 {
@@ -91,7 +92,7 @@ struct AdaptiveDelayTests {
         #expect(host.delayMs == 2_000)
     }
 
-    @Test func `a zero delay ignores latency, and grows temporarily after refusals`() {
+    @Test func `a host with no politeness delay gets a temporary one after overload, but not for latency`() {
         var host = VirtualHost(askedMs: 0)
         host.answer(100, afterMs: 1)
         #expect(host.answer(100, afterMs: 5_000).allSatisfy { $0 == 0 })
@@ -102,7 +103,7 @@ struct AdaptiveDelayTests {
         #expect(host.delayMs == 60_000)
     }
 
-    @Test func `a configured delay above the adaptive limit is unchanged`() {
+    @Test func `a configured politeness delay above the adaptive delay's maximum is left unchanged`() {
         var host = VirtualHost(askedMs: 90_000)
         host.strain()
         host.answer(10, afterMs: 1)
@@ -119,7 +120,7 @@ struct AdaptiveDelayTests {
         frontier.machine.finish(id)
     }
 
-    @Test func `a timeout lengthens only its own host's delay`() throws {
+    @Test func `a timeout lengthens the politeness delay of its own host only`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 100 }
         for page in 1...3 { try frontier.discover("http://a.test/\(page)") }
         let failure = FetchFailure(kind: .timeoutFirstByte, message: "", isRetryable: true)
@@ -132,7 +133,7 @@ struct AdaptiveDelayTests {
         #expect(frontier.isWaiting(frontier.next(), ms: 150))
     }
 
-    @Test func `the delay is never below Crawl-delay, and is fixed if adaptation is off`()
+    @Test func `the adaptive delay never falls below Crawl-delay, and is fixed if adaptation is off`()
         throws
     {
         for adapts in [true, false] {

@@ -19,14 +19,14 @@ struct AddressBreakerTests {
     }
 
     @Test(arguments: [(3, 30, true), (3, 25, false), (2, 300, false)])
-    func `an IP address's breaker opens after several of its hosts fail for 30 s`(
+    func `an IP address's circuit breaker opens after three of its hosts fail for 30 s`(
         hosts: Int, seconds: Int, isOpen: Bool
     ) {
         var breaker = breaker(hosts: hosts, until: seconds)
         #expect(breaker.refuses(at: at(seconds)) == isOpen)
     }
 
-    @Test func `an open address breaker allows a probe every 10 s, and forgets old failures`() {
+    @Test func `an IP address's open circuit breaker allows a probe every 10 s, and forgets old failures`() {
         var breaker = breaker(hosts: 3, until: 30)
         #expect(
             [39, 40, 40, 49, 50, 90, 90].map { breaker.refuses(at: at($0)) } == [

@@ -15,7 +15,7 @@ struct BlockListFormatTests {
         "a.test## why", "a.test ##why", "address=/a.test/", "address=/b.test/.a.test/::", "address=/a.test/#",
         "local=/a.test/", "server=/a.test/ # why",
     ])
-    func `a rule for a whole domain blocks it`(text: String) throws {
+    func `an Adblock or dnsmasq rule in a block list blocks its whole domain`(text: String) throws {
         let list = try read(text)
         #expect(list.contains("www.a.test"))
         #expect(list.skippedRules == nil)
@@ -34,7 +34,7 @@ struct BlockListFormatTests {
     }
 
     @Test(arguments: ["||", "||^", "||a,b^", "||a.test^ b.test", "address=/a.test", "a.test/ads", "<html>"])
-    func `a malformed entry refuses the list`(text: String) {
+    func `a block list with a malformed entry is refused`(text: String) {
         #expect(throws: BlockList.Failure.self) { try read(text) }
     }
 

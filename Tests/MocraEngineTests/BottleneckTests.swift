@@ -76,7 +76,8 @@ import Testing
                 == limit)
     }
 
-    @Test func oneLanesCPUBottleneckIsReportedOverAnothersPolitenessWait() {
+    @Test("the progress line names CPU as the bottleneck over a politeness wait on another thread")
+    func oneLanesCPUBottleneckIsReportedOverAnothersPolitenessWait() {
         var (polite, busy) = (BottleneckHistory(), BottleneckHistory())
         polite.record(.politeness)
         busy.record(.cpu)

@@ -67,7 +67,7 @@ struct CacheMachineTests {
     }
 
     @Test(arguments: UInt64(1)...4)
-    func `after random operations, the cache matches a model and a restored replica`(seed: UInt64)
+    func `after random operations, the shared cache matches a model and a restored replica`(seed: UInt64)
         throws
     {
         var random = SeededRandom(seed: seed)
@@ -94,7 +94,7 @@ struct CacheMachineTests {
         }
     }
 
-    @Test func `a full cache refuses growth, evicts nothing and still grants locks`() throws {
+    @Test func `a full shared cache refuses new values, evicts nothing and still grants locks`() throws {
         var machine = CacheMachine()
         func apply(_ operation: CacheOperation, at now: Int64 = 0) -> CacheResult {
             machine.apply(operation, atMs: now, generation: 1)
@@ -116,7 +116,7 @@ struct CacheMachineTests {
         #expect(machine.read(.get(key: "e\u{301}"), atMs: 0) == .value(nil))
     }
 
-    @Test func `cache operations, results and snapshots encode to fixed bytes`() {
+    @Test func `the binary encoding of the shared cache's operations, results and snapshots is stable`() {
         let set = CacheOperation.set(key: "k", value: CacheValue([7]), ttlMs: 300)
         var machine = CacheMachine()
         #expect(set.bytes == [1, 2, 1, 107, 0, 1, 7, 0xac, 2])
@@ -124,7 +124,7 @@ struct CacheMachineTests {
         #expect(machine.bytes == [1, 0, 1, 2, 118, 107, 0, 1, 7, 0xd8, 4])
     }
 
-    @Test func `damaged bytes are refused, or decode to something that is safe to apply`() {
+    @Test func `corrupted shared cache operations and snapshots are refused, or apply without a crash`() {
         var random = SeededRandom(seed: 21)
         var machine = CacheMachine()
         var decoded = 0

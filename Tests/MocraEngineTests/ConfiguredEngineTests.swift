@@ -23,7 +23,8 @@ struct ConfiguredEngineTests {
         #expect(EngineError.configuration(errors).description.split(separator: "\n").count == 4)
     }
 
-    @Test func `the user agent names the contact unless it is set`() throws {
+    @Test
+    func `the default User-Agent includes the contact URL, and a custom one is sent unchanged`() throws {
         var configuration = EngineConfiguration()
         #expect(configuration.download.effectiveUserAgent == "mocra/\(Engine.version)")
         try configuration.set("download_config.contact", "https://example.org/bot")
@@ -46,7 +47,8 @@ struct ConfiguredEngineTests {
         #expect(!rules.allows("/x"))
     }
 
-    @Test func `a local configuration for the Rust mocra works on a bare engine`() throws {
+    @Test
+    func `an Engine accepts a single-machine configuration written for the Rust version of mocra`() throws {
         let toml = """
             name = "demo"
             [cache]

@@ -28,7 +28,7 @@ import Testing
         }
     }
 
-    @Test("a site's failure is confirmed while sites fail at the usual rate")
+    @Test("a site's failure counts as final while other sites fail no more often than usual")
     func theUsualDeadSitesAreConfirmed() {
         var crawl = Crawl()
         #expect(crawl.verdict() == .confirmed)
@@ -36,13 +36,14 @@ import Testing
         #expect(crawl.verdict(attempts: 2) == .confirmed)
     }
 
-    @Test("repeated failures of one site do not count as a burst of failures")
+    @Test("repeated failures of one site are not mistaken for a crawl-wide burst of failures")
     func oneSiteThatKeepsFailingIsNoCluster() {
         var crawl = Crawl()
         for _ in 0..<100 { #expect(crawl.verdict() == .confirmed) }
     }
 
-    @Test("retries during a burst of failures are spread over about 90 seconds", arguments: [0, 60])
+    @Test(
+        "retries during a crawl-wide burst of failures are spread over about 90 seconds", arguments: [0, 60])
     func freeAttemptsOutlastACluster(healthySeconds: Int) throws {
         var crawl = Crawl()
         crawl.run(seconds: healthySeconds, failing: 1)
@@ -59,7 +60,7 @@ import Testing
         #expect((80_000...95_000).contains(waitedMs))
     }
 
-    @Test("a site's failure is confirmed again once a burst of failures has ended")
+    @Test("a site's failure counts as final again once a crawl-wide burst of failures has ended")
     func failuresAfterAClusterAreConfirmedAgain() {
         var crawl = Crawl()
         crawl.run(seconds: 60, failing: 1)
@@ -68,14 +69,14 @@ import Testing
         #expect(crawl.verdict() == .confirmed)
     }
 
-    @Test("failures are confirmed if most sites have been failing since the crawl began")
+    @Test("a site's failure counts as final if most sites have been failing since the crawl began")
     func aListOfDeadSitesWaitsOnlyOnce() {
         var crawl = Crawl()
         crawl.run(seconds: 100, failing: 18)
         #expect(crawl.verdict() == .confirmed)
     }
 
-    @Test("a site's failure stays unconfirmed during a lasting rise in failures")
+    @Test("a site is not blamed for a failure while the crawl-wide failure rate stays unusually high")
     func aRiseThatDoesNotEndIsUnconfirmed() {
         var crawl = Crawl()
         crawl.run(seconds: 60, failing: 1)
@@ -83,7 +84,7 @@ import Testing
         #expect(crawl.verdict() == .unconfirmed)
     }
 
-    @Test("confirming a failure takes an extra attempt while other failed sites recover")
+    @Test("a failing site gets an extra attempt while other failed sites are recovering")
     func aFlakyPathTakesMoreAttempts() {
         var crawl = Crawl()
         crawl.run(seconds: 20, failing: 1, recovering: true)

@@ -33,7 +33,7 @@ struct CrawlReviewTests {
         #expect(targets.replacing(Self.token, with: "$") == expected)
     }
 
-    @Test func `stub page detection and session ID removal tolerate random text`() throws {
+    @Test func `near-empty page detection and session ID removal tolerate random text`() throws {
         var random = RandomSource(seed: 1)
         let parts = [
             "?", "&", ";", "=", "#", "/", "zenid=\(Self.token)", "<", ">", "<!--", "<script", "<noscript",
@@ -64,7 +64,8 @@ struct CrawlReviewTests {
         #expect(table.sorted.map(\.count).reduce(0, +) == 100)
     }
 
-    @Test func `a host that keeps refusing the crawler is paused, and finally abandoned`() {
+    @Test
+    func `a host that keeps responding as if it blocked the crawler is paused, and finally abandoned`() {
         var block = HostBlockMachine<Int>()
         for page in 0..<11 {
             block.refused(path: "/user/1")
@@ -80,7 +81,8 @@ struct CrawlReviewTests {
         #expect(block.isAbandoned)
     }
 
-    @Test(arguments: [false, true]) func `a resumed run keeps the URL defaults of the version that began it`(
+    @Test(arguments: [false, true])
+    func `a run begun by an older version resumes without session ID removal or www in its scope`(
         isLegacy: Bool
     ) async throws {
         let link = "http://a.test/b?PHPSESSID=\(Self.token)"

@@ -55,7 +55,7 @@ struct DeadLetterStoreTests {
         }
     }
 
-    @Test func `a request without options gains none from being dead-lettered`() throws {
+    @Test func `a request restored from a dead letter has no options that the original lacked`() throws {
         let work = FailedWork(
             "http://a.example/", module: "m", node: "n", run: RunIdentifier(high: 1, low: 2))
         let letter = DeadLetter(
@@ -141,7 +141,7 @@ struct DeadLetterStoreTests {
         }
     }
 
-    @Test func `one batch cannot take the same dead letter twice`() throws {
+    @Test func `one write batch cannot requeue or remove the same dead letter twice`() throws {
         let letters = DeadLetterStore(memory)
         let letter = someLetter(1)
         var batch = StoreBatch()

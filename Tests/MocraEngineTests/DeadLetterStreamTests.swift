@@ -111,7 +111,7 @@ struct DeadLetterStreamTests {
         #expect(refused.added == 0 && refused.present == 1)
     }
 
-    @Test func `a dead-letter import rejects an envelope of another kind`() async throws {
+    @Test func `a dead-letter import rejects a message that is not a dead letter`() async throws {
         let envelope = Envelope(
             .task, namespace: "", module: "m", node: "n", id: UUIDv7(high: 1, low: 1), created: 1)
         for codec in EnvelopeCodec.allCases {

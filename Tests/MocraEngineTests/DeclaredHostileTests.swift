@@ -38,7 +38,7 @@ struct DeclaredHostileTests {
         #expect(try await parse(list, "http://a.test/?p=2", "<p>Nothing").requests.isEmpty)
     }
 
-    @Test("The next page's cursor overrides the one in the declared request")
+    @Test("cursor pagination replaces the cursor parameter of the module's first request")
     func queryOfTheNextPage() async throws {
         let list = try module(
             """
@@ -54,7 +54,7 @@ struct DeclaredHostileTests {
         #expect(try await tester.parse(page).requests.map(\.url.query) == ["cursor=b%2Fc&size=100"])
     }
 
-    @Test("A page fails if its items are many times larger than the page")
+    @Test("a page fails if the items extracted from it are many times larger than the page")
     func longItems() async throws {
         let nested = try module(
             """
@@ -109,7 +109,7 @@ struct DeclaredHostileTests {
         #expect(told.count == 1 && told[0].items >= 20 && told[0].field == "price")
     }
 
-    @Test("Pages without any matching item raise the missing-field alert")
+    @Test("a required field raises an alert if its step's selector matches no element on any page")
     func noElements() async throws {
         let module = try module(
             """
@@ -165,7 +165,7 @@ struct DeclaredHostileTests {
             ])
     }
 
-    @Test("A URL field resolves against the page's base, and its pattern applies to the link")
+    @Test("a URL field is resolved against the page's base before its regular expression applies")
     func links() async throws {
         let page = try module(
             """
@@ -192,7 +192,7 @@ struct DeclaredHostileTests {
         #expect(output.requests.map { $0.headers.map(\.name) } == [["Authorization", "X-All"], ["X-All"]])
     }
 
-    @Test("A secret in a body does not follow a redirect to another site")
+    @Test("a request body with a secret is not resent when a 307 redirects to another site")
     func secretBodies() throws {
         var request = Request("http://a.test/login")
         (request.method, request.body) = ("POST", Array("pw=x".utf8))
@@ -205,7 +205,7 @@ struct DeclaredHostileTests {
     }
 
     @Test(
-        "A declared workflow in which every input would fail is refused",
+        "a module file is refused if its workflow has a cycle or a step that could never succeed",
         arguments: [
             ("[[modules.edges]]\nfrom = \"b\"\nto = \"a\"", "the first step cannot receive items"),
             ("[[modules.edges]]\nfrom = \"b\"\nto = \"b\"", "forms a cycle"),

@@ -48,7 +48,7 @@ struct DeclaredModuleTests {
         }
     }
 
-    @Test("The catalogue example follows pagination and extracts each book")
+    @Test("the example catalogue module follows pagination and extracts each book")
     func catalogue() async throws {
         let site = FakeSite([
             "https://books.example/": html(
@@ -69,7 +69,7 @@ struct DeclaredModuleTests {
         #expect(summary.ledger.done == 4 && summary.ledger.dead == 0)
     }
 
-    @Test("The API example sends its token, follows a cursor and fetches selected details")
+    @Test("the example API module sends its token, follows a cursor and fetches selected details")
     func api() async throws {
         let directory = try TemporaryDirectory(prefix: "mocra-declared")
         try FileManager.default.createDirectory(
@@ -98,7 +98,7 @@ struct DeclaredModuleTests {
         #expect(tokens == Array(repeating: "Bearer s3cret", count: 4))
     }
 
-    @Test("A declared step that needs approval runs only for approved items")
+    @Test("a step in a module file that needs approval runs only for the approved items")
     func approval() async throws {
         let offer = "<div class=offer data-id=%><h2>No. %</h2><i class=price>%</i></div>"
         let site = FakeSite([
@@ -145,7 +145,7 @@ struct DeclaredModuleTests {
 
     // MARK: Rules
 
-    @Test("A page without a required field is a dead letter; an element without it is left out")
+    @Test("an element without a required field is skipped, and a page with only those is dead-lettered")
     func required() async throws {
         let modules = try read(
             """
@@ -167,7 +167,7 @@ struct DeclaredModuleTests {
         #expect(summary.skips[.incomplete] == 1)
     }
 
-    @Test("A declared workflow routes items by condition, splits them and joins them")
+    @Test("a module file's workflow routes items by condition, splits them and joins them")
     func edges() async throws {
         let modules = try read(
             """

@@ -17,7 +17,9 @@ struct DomainOrderTests {
         }
     }
 
-    @Test func `a domain's crawl weight counts the networks that link to it, not the domains`() throws {
+    @Test
+    func `a domain's crawl priority counts the IP networks that link to it, not the linking domains`() throws
+    {
         let weights = DomainWeights()
         try vote(for: "known.test", from: (1...100).map { "192.0.2.\($0)" }, in: weights)
         try vote(for: "ring.test", from: (1...100).map { "2001:db8::\($0)" }, in: weights)
@@ -25,7 +27,8 @@ struct DomainOrderTests {
         #expect(weights[WebURL.domainKey(ofHost: "ring.test")].weight < 2.1)
     }
 
-    @Test func `a domain's share of fetches follows its weight, not its number of hosts`() throws {
+    @Test
+    func `a domain's share of fetches follows its inbound links, not its number of subdomains`() throws {
         let weights = DomainWeights()
         try vote(for: "known.test", from: (1...30).map { "192.0.2.\($0)" }, in: weights)
         let names = (0..<200).map { "s\($0).farm.test" } + (0..<50).map { "site\($0).test" } + ["known.test"]
@@ -52,7 +55,8 @@ struct DomainOrderTests {
         #expect(site > 0 && farm <= 2 * site && pages[250] >= 20 * site, "\(farm) \(site) \(pages[250])")
     }
 
-    @Test func `the pages fetched per host visit grow with the domain's weight and page count`() throws {
+    @Test
+    func `a domain with more inbound links or fetched pages gets more pages per turn of its hosts`() throws {
         let (weights, domain) = (DomainWeights(), WebURL.domainKey(ofHost: "known.test"))
         #expect(weights.visitPages(of: domain) == 6)
         try vote(for: "known.test", from: (1...40).map { "192.0.2.\($0)" }, in: weights)
@@ -61,7 +65,9 @@ struct DomainOrderTests {
         #expect(weights.visitPages(of: domain) == WorkingSetMachine.visitPages)
     }
 
-    @Test func `a seed's domain outranks domains with a few inbound links, even after a restart`() throws {
+    @Test
+    func `a seed's domain is prioritized over domains with a few inbound links, even after a restart`() throws
+    {
         let (weights, resumed) = (DomainWeights(), DomainWeights())
         let (seed, linked) = (WebURL.domainKey(ofHost: "seed.test"), WebURL.domainKey(ofHost: "linked.test"))
         try vote(for: "linked.test", from: (1...5).map { "192.0.2.\($0)" }, in: weights)
@@ -74,7 +80,7 @@ struct DomainOrderTests {
     }
 
     @Test(arguments: [(true, 0, 8), (true, 1, 8), (true, 2, 128), (false, 60, 6)])
-    func `when CPU is short, only high-weight domains get more pages per host visit`(
+    func `when the crawl is CPU-bound, only high-priority domains get more pages per turn`(
         isSeed: Bool, busySeconds: Int, expected: Int
     ) {
         let weights = DomainWeights()
@@ -118,14 +124,16 @@ struct DomainOrderTests {
         return set.memberCount
     }
 
-    @Test func `fewer hosts stay active when the crawler lags, but not for slow hosts or a stall`() {
-        // 100 keep this lane busy. A real lane admits others as soon as it is idle.
+    @Test func `fewer hosts stay active when the crawler is overloaded, but not for slow hosts or a stall`() {
+        // 100 hosts keep this lane busy. A real lane activates more hosts as soon as it is idle.
         #expect((90...300).contains(remainingMembers(pageMs: 10)))
         #expect(remainingMembers(pageMs: 1, responseMs: 4_000) == 1_000)
         #expect(remainingMembers(pageMs: 1, stallMs: 5_000) == 1_000)
     }
 
-    @Test func `a crowded IP address favours hosts already fetched, without starving new ones`() throws {
+    @Test
+    func `hosts waiting for a busy IP address go first if fetched before, without starving new ones`() throws
+    {
         let address = try #require(InternetAddress("192.0.2.1"))
         let place = AddressSlots(address, fetchesMax: 1, turns: AddressTurnMachine(delayMs: 0))
         for host in 0...200 { _ = place.begin(for: .init(lane: 0, host: host), isReturning: host > 100) }
@@ -134,7 +142,7 @@ struct DomainOrderTests {
         #expect(served.sorted() == Array(1...200) && place.end() == nil)
     }
 
-    @Test func `pages wait while too many links are uncommitted, and then resume in order`() {
+    @Test func `pages wait while too many discovered links await a store commit, and then resume in order`() {
         var (backlog, commits, resumed) = (CommitBacklog<Int>(), [Int](), [Int]())
         func begin(_ page: Int?) {
             guard let page else { return }
@@ -163,12 +171,12 @@ struct DomainOrderTests {
         return inFlight
     }
 
-    @Test func `the load is reduced if latency rises with it, but not if hosts are just slow`() {
+    @Test func `fetches in flight are reduced if latency rises with load, but not if hosts are just slow`() {
         #expect((64...150).contains(settledLoad { max(50, 2 * $0) }))
         #expect(settledLoad { _ in 900 } == 1_000)
     }
 
-    @Test func `hosts that refuse every request stop being treated as sharing a rate limit`() {
+    @Test func `hosts that refuse every request are no longer assumed to share one rate limit`() {
         var (group, now) = (RateGroupMachine(), start)
         let isPaced = (0..<12).map { host in
             now = now.advanced(byMs: 2_000)
@@ -205,7 +213,7 @@ struct DomainOrderTests {
         }
     }
 
-    @Test func `a domain's count survives partitions that write out of order`() throws {
+    @Test func `a domain's stored page count is right even if store partitions commit out of order`() throws {
         let (domains, store) = (DomainBudgets(pagesMax: 3), MemoryStore())
         var batches = [StoreBatch(), StoreBatch(), StoreBatch()]
         for index in 0..<3 { domains.budget(ofHost: "a.test").commitPage(partition: index, &batches[index]) }
@@ -215,7 +223,8 @@ struct DomainOrderTests {
         #expect(try StoredDomain("a.tes", in: store) == nil)
     }
 
-    @Test func onlyTheDomainsInUseStayInMemory() {
+    @Test("per-domain page budgets are evicted from memory unless they are in use")
+    func onlyTheDomainsInUseStayInMemory() {
         let domains = DomainBudgets(pagesMax: 3)
         let held = domains.budget(ofHost: "www.held.test")
         held.began(3)

@@ -35,7 +35,8 @@ struct EngineCookieTests {
         return engine
     }
 
-    @Test(arguments: [1, 3]) func `cookies are sent to later pages and hosts of their domain`(lanes: Int)
+    @Test(arguments: [1, 3])
+    func `a cookie is sent with later requests to its domain, including subdomains`(lanes: Int)
         async throws
     {
         let hosts = (0..<8).map { "https://h\($0).shop.test/" }
@@ -137,7 +138,7 @@ struct EngineCookieTests {
     }
 
     /// Cookies are committed together with the page that set them.
-    @Test func `the cookies of committed pages survive a resume`() async throws {
+    @Test func `cookies set by completed pages are sent after a resume`() async throws {
         let site = FakeSite()
         site.set("https://shop.test/", Self.page(["/a"], setting: "sid=1; Max-Age=1000", "gone=2", "kept=3"))
         site.set("https://shop.test/a", Self.page(["/b"], setting: "gone=; Max-Age=0", "given=changed"))
@@ -159,7 +160,8 @@ struct EngineCookieTests {
         #expect(sent(site, "https://shop.test/c").last == "given=changed; sid=1; kept=3")
     }
 
-    @Test func `the cookies of an uncommitted page are not stored`() async throws {
+    @Test
+    func `a cancelled crawl does not store cookies from a page that it had not finished`() async throws {
         let site = FakeSite()
         site.set("https://shop.test/", Self.page(["/slow"], setting: "sid=1"))
         site.set("https://shop.test/slow", Self.page(setting: "late=1"))

@@ -27,7 +27,8 @@ struct EngineCrawlTests {
         return (site, urls.sorted())
     }
 
-    @Test(arguments: [1, 2, 4]) func `every page is reached once, with any number of lanes`(lanes: Int)
+    @Test(arguments: [1, 2, 4])
+    func `a crawl fetches every page once, with any number of I/O threads`(lanes: Int)
         async throws
     {
         let (site, urls) = web(hosts: 9, pages: 40)
@@ -75,7 +76,10 @@ struct EngineCrawlTests {
 
     // MARK: Redirects
 
-    @Test func `a redirect is an item, and its target is fetched once with the chain`() async throws {
+    @Test
+    func `a redirect yields an item, and its target is fetched once and lists the redirect chain`()
+        async throws
+    {
         let site = FakeSite([
             "http://a.test/": .page(["/one", "/two"]), "http://a.test/one": .redirect(301, "/mid"),
             "http://a.test/two": .redirect(302, "/mid"), "http://a.test/mid": .redirect(307, "end#part"),
@@ -107,7 +111,8 @@ struct EngineCrawlTests {
         #expect(crawled.summary.errors == [.redirectLoop: 1])
     }
 
-    @Test func `credentials stay with the origin they are for`() async throws {
+    @Test
+    func `an Authorization header is not sent to another origin through a link or a redirect`() async throws {
         let site = FakeSite([
             "http://a.test/": .page(["/in", "http://b.test/x", "/away"]), "http://a.test/in": .page(),
             "http://b.test/x": .page(), "http://a.test/away": .redirect(302, "http://b.test/y"),
@@ -123,7 +128,8 @@ struct EngineCrawlTests {
         #expect(site.count("http://b.test/y") == 1)
     }
 
-    @Test func `a seed URL that redirects out of scope gets a notice with the target`() async throws {
+    @Test
+    func `a seed URL that redirects out of scope is reported with the redirect's target`() async throws {
         let site = FakeSite(["http://a.test/": .redirect(301, "http://www.b.test/")])
         let crawled = try await crawl(site, from: ["http://a.test/"], lanes: 2)
         let notice = try #require(crawled.summary.notices.first)
@@ -176,7 +182,7 @@ struct EngineCrawlTests {
         #expect(crawled.summary.statusClasses[5] == 1)
     }
 
-    @Test func `a blocked address is reported as a skip, not as an error`() async throws {
+    @Test func `a URL whose IP address the policy blocks counts as skipped, not as an error`() async throws {
         let site = FakeSite(["http://a.test/robots.txt": .failure(.blocked)])
         let crawled = try await crawl(site, from: ["http://a.test/"])
         #expect(crawled.items.isEmpty)
@@ -187,7 +193,7 @@ struct EngineCrawlTests {
 
     // MARK: robots.txt
 
-    @Test func `robots_txt is fetched once per origin and obeyed`() async throws {
+    @Test func `robots.txt is fetched once per origin and obeyed`() async throws {
         let site = FakeSite([
             "http://a.test/": .page(["/no/1", "/yes", "http://a.test:81/no/2"]),
             "http://a.test/robots.txt": .text(
@@ -201,7 +207,7 @@ struct EngineCrawlTests {
         #expect(site.count("http://a.test/no/1") == 0)
     }
 
-    @Test func `pages are skipped if robots_txt returns 500, and fail if it is unreachable`()
+    @Test func `pages are skipped if robots.txt returns 500, and fail if it is unreachable`()
         async throws
     {
         let site = FakeSite([
@@ -220,7 +226,8 @@ struct EngineCrawlTests {
                 + Array(repeating: "http://b.test/robots.txt", count: 2))
     }
 
-    @Test(arguments: [1, 4]) func `a robots_txt may redirect to a host of another lane`(lanes: Int)
+    @Test(arguments: [1, 4])
+    func `robots.txt is obeyed when it redirects to a host that another I/O thread handles`(lanes: Int)
         async throws
     {
         let site = FakeSite(["http://z.test/rules": .text("User-agent: *\nDisallow: /no\n")])

@@ -130,7 +130,9 @@ struct EngineDurableTests {
 
     /// More links than fit in the smallest memory budget, on few hosts or on many.
     @Test(arguments: TestSize.pick([2], full: [1, 2]), [2, 600])
-    func `a frontier beyond the memory budget loses no URL`(lanes: Int, hosts: Int) async throws {
+    func `a frontier that outgrows its memory budget spills to disk and loses no URL`(lanes: Int, hosts: Int)
+        async throws
+    {
         let site = FakeSite()
         var urls: Set<String> = []
         for host in 0..<hosts {
@@ -162,7 +164,7 @@ struct EngineDurableTests {
         #expect(site.visits.count == urls.count && begun.lines.count + rest.lines.count == urls.count)
     }
 
-    @Test func `after a resume each known host waits its whole delay`() async throws {
+    @Test func `after a resume, each previously crawled host waits a full politeness delay`() async throws {
         let (site, _) = web()
         let store = MemoryStore()
         let first = try engine(["http://h0.test/0"], [KeepingSink()]) { $0.frontier.maxPages = 3 }
@@ -180,9 +182,8 @@ struct EngineDurableTests {
         #expect(later.allSatisfy { begun.milliseconds(to: $0.at) >= 300 })
     }
 
-    @Test(arguments: [1, 2]) func `pages fetched before a restart count against their host's budget`(
-        lanes: Int
-    ) async throws {
+    @Test(arguments: [1, 2])
+    func `pages fetched before a restart count against their host's page limit`(lanes: Int) async throws {
         let (site, _) = web()
         let store = MemoryStore()
         let first = try engine(["http://h0.test/0"], [KeepingSink()]) {
@@ -268,7 +269,7 @@ struct EngineDeadLetterTests {
         await stored.close()
     }
 
-    @Test func `a requeued dead letter whose page has recovered counts once`() async throws {
+    @Test func `a dead-lettered page that succeeds after a requeue is counted once`() async throws {
         let directory = try TemporaryDirectory()
         let site = FakeSite(["http://a.test/": .page(["/1", "/2"]), "http://a.test/2": .page()])
         site.set("http://a.test/1", .status(503), .status(503), .page(title: "healed"))

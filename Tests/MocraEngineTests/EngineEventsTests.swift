@@ -96,7 +96,10 @@ struct EngineEventsTests {
         #expect(await events.reduce(into: []) { $0.append(name($1)) } == ["began", "node listed.list"])
     }
 
-    @Test func `a failed preProcess ends the run, and a failed postProcess is a notice`() async throws {
+    @Test
+    func `a module's failed preProcess hook ends the run, and a failed postProcess is only reported`()
+        async throws
+    {
         let (calls, store) = (Locked<[String]>([]), MemoryStore())
         for _ in 0..<2 {
             let engine = try engine(Listed(calls: calls, failsAfter: true))

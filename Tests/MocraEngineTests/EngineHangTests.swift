@@ -118,7 +118,9 @@ struct EngineHangTests {
     }
 
     @Test(arguments: [Stuck.Callback.generate, .parse])
-    fileprivate func `work is retried after its module hangs once`(place: Stuck.Callback) async throws {
+    fileprivate func `a request or page is retried after its module's callback hangs once`(
+        place: Stuck.Callback
+    ) async throws {
         let (summary, _) = try await run(place, timesMax: 1)
         #expect(summary.outcome == .completed && summary.ledger.done == 3 && summary.items == 3)
         #expect(summary.errors.isEmpty && summary.ledger.isBalanced)
@@ -166,7 +168,7 @@ struct EngineHangTests {
         #expect(summary.errors == [.hang: 1] && summary.ledger.isBalanced)
     }
 
-    @Test func `a run fails as stuck when a module blocks its lane's thread`() async throws {
+    @Test func `a run fails with a stuck error when a module blocks an I/O thread`() async throws {
         let module = Busy(urls: ["http://a.test/stuck", "http://a.test/1"])
         defer { module.isFree.set(true) }
         let engine = try engine()
@@ -179,7 +181,7 @@ struct EngineHangTests {
         _ = await engine.progress()
     }
 
-    @Test func `a module call loses its work only if it misses its deadline`() {
+    @Test func `a module callback is abandoned only if it misses its deadline`() {
         func at(_ ms: Int) -> LoopInstant { LoopInstant(nanoseconds: 0).advanced(byMs: ms) }
         var turns = ModuleTurns<String>()
         turns.began("a", worker: 0, lostAt: at(100))

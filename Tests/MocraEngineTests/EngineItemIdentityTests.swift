@@ -133,7 +133,8 @@ struct EngineItemIdentityTests {
         #expect(Set(other.keys).isDisjoint(with: changed.keys))
     }
 
-    @Test func `equal unfiltered requests have distinct ids that survive a restart`() async throws {
+    @Test
+    func `items from identical dontFilter requests get distinct IDs that survive a restart`() async throws {
         let site = FakeSite()
         for url in ["a.test/", "b.test/", "p.test/", "d.test/1", "d.test/2"] {
             site.set("http://" + url, .page())
@@ -145,7 +146,7 @@ struct EngineItemIdentityTests {
         site.set("http://a.test/", .page())
         site.set("http://b.test/", slow(.page()))
         #expect(try await items(of: Repeats(), on: site, lanes: 3, store: MemoryStore()) == first)
-        // Each start fetches two pages, so all lineages pass through the store.
+        // Each resume fetches two more pages, so the data behind every ID passes through the store.
         let store = MemoryStore()
         var resumed: [String: String] = [:]
         for pages in stride(from: 2, through: 24, by: 2) {
@@ -155,7 +156,7 @@ struct EngineItemIdentityTests {
         #expect(resumed == first)
     }
 
-    @Test func `an id depends on the item's position and content, not on its siblings`() {
+    @Test func `an item's ID depends on its position and content, not on the page's other items`() {
         let ids = batch("{\"a\":1}\n{\"a\":1}\n7").ids
         #expect(Set(ids).count == 3)
         let changed = batch("{\"a\":1}\n{\"a\":2}\n7").ids
@@ -169,7 +170,8 @@ struct EngineItemIdentityTests {
     }
 
     /// Nodes of different versions must agree on ids.
-    @Test func `the hash behind item IDs has fixed values`() async throws {
+    @Test
+    func `a known item always gets the same ID, so that nodes of different versions agree`() async throws {
         let site = FakeSite(["http://a.test/": .page(title: "t")])
         let found = try await items(
             of: SiteModule(starts: [try WebURL("http://a.test/")]), on: site, store: nil)
@@ -188,7 +190,7 @@ struct EngineItemIdentityTests {
         #expect(found.keys.sorted() == ["\(run)-2-0", "\(run)-2-1"])
     }
 
-    @Test func `a webhook's idempotency key covers every id of the batch`() async throws {
+    @Test func `a webhook's Idempotency-Key changes if any item in the batch changes`() async throws {
         let hook = try ScriptedOrigin { _ in .response(204) }
         let sink = try HTTPSink(try WebURL(hook.url()))
         for text in ["1\n2\n3", "1\n2\n3", "1\n9\n3"] {

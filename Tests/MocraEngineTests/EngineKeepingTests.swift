@@ -87,7 +87,10 @@ struct EngineKeepingTests {
         try String(contentsOfFile: path, encoding: .utf8).split(separator: "\n")
     }
 
-    @Test func `a resume continues an output file under another path, or after a switch`() async throws {
+    @Test
+    func `a resume appends to its output file, even if the path is spelled differently or changed back`()
+        async throws
+    {
         let directory = try TemporaryDirectory()
         let (one, other) = (directory.path + "/one.jsonl", directory.path + "/other.jsonl")
         let store = MemoryStore()
@@ -133,7 +136,8 @@ struct EngineKeepingTests {
         return letters
     }
 
-    @Test func `the input of a failed step is dead-lettered and can be requeued`() async throws {
+    @Test
+    func `the input of a workflow step that throws is dead-lettered and can be requeued`() async throws {
         let directory = try TemporaryDirectory()
         let source = Fragile.Source()
         #expect(try await run(Fragile(source: source), in: directory).lines == [])
@@ -147,7 +151,7 @@ struct EngineKeepingTests {
     }
 
     /// The pages were never fetched, so they do not count against the page budget.
-    @Test func `pages dead-lettered by a failed robots_txt can be requeued`() async throws {
+    @Test func `pages dead-lettered by a failed robots.txt can be requeued`() async throws {
         let directory = try TemporaryDirectory()
         site.set("http://a.test/robots.txt", .failure(.protocol))
         let module = SiteModule(starts: try (0..<3).map { try WebURL("http://a.test/\($0)") })
@@ -160,7 +164,7 @@ struct EngineKeepingTests {
         #expect(second.summary.ledger.dead == 0 && second.lines.count == 2)
     }
 
-    @Test func `items get unique IDs if their sink may receive them twice`() async throws {
+    @Test func `items get a unique _mocra_id field if their sink may receive them twice`() async throws {
         let items = ItemBatch(lines: Array("{\"a\":\"}\\n\"}\n\"text\"\n{}\n".utf8), count: 3)
         let lines = String(decoding: items.identified(by: "r-7").lines, as: UTF8.self)
         #expect(
@@ -193,7 +197,7 @@ struct EngineKeepingTests {
         #expect(summary.outcome == .cancelled)
     }
 
-    @Test func `progress can be asked for at any moment of a run`() async throws {
+    @Test func `an engine's progress can be read at any moment of a run`() async throws {
         for _ in 0..<20 {
             let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
             try engine.register(SiteModule(starts: [try WebURL("http://a.test/")]))

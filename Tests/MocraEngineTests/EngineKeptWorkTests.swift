@@ -117,7 +117,10 @@ struct EngineKeptWorkTests {
         return (summary, sink.lines)
     }
 
-    @Test func `queued work for a removed step is dead-lettered once`() async throws {
+    @Test
+    func `a resume dead-letters, once, the queued requests of a step that the module no longer has`()
+        async throws
+    {
         let site = FakeSite([
             "http://a.test/": .page((0..<30).map { "/\($0)" }), "http://a.test/input": .page(),
         ])
@@ -133,7 +136,7 @@ struct EngineKeptWorkTests {
         #expect(third.summary.ledger.dead == 30 && third.summary.errors == [.config: 31])
     }
 
-    @Test func `a slow sink holds up no other one`() async throws {
+    @Test func `a slow sink does not delay delivery to the other sinks`() async throws {
         let site = FakeSite(["http://a.test/": .page((0..<39).map { "/\($0)" })])
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         try engine.register(SiteModule(starts: [try WebURL("http://a.test/")]))
@@ -154,7 +157,9 @@ struct EngineKeptWorkTests {
     }
 
     @Test(arguments: [false, true])
-    func `a streaming step waits while the frontier is full`(isKept: Bool) async throws {
+    func `a step that generates a stream of requests waits while the frontier is full`(isKept: Bool)
+        async throws
+    {
         let count = TestSize.pick(4_500, full: 8_000)
         let many = Many(count: count, sent: Locked(0), seen: Locked(0), most: Locked(0))
         let engine = try Engine(
@@ -171,7 +176,10 @@ struct EngineKeptWorkTests {
         #expect(many.most.value < 1_024 + 2 * 1_000 + 100, "\(many.most.value)")
     }
 
-    @Test func `a streaming step on a full frontier does not block the only fetch slot`() async throws {
+    @Test
+    func `a request generator that waits for a full frontier does not block the only fetch slot`()
+        async throws
+    {
         let many = Many(count: 3_000, sent: Locked(0), seen: Locked(0), most: Locked(0))
         let engine = try Engine(
             configuration: quickConfiguration {
@@ -219,7 +227,7 @@ struct EngineKeptWorkTests {
         #expect(late.kept.lines.count == 2)
     }
 
-    @Test func `an endless streaming step ends when its run is stopped`() async throws {
+    @Test func `a step that generates requests endlessly ends when its run is stopped`() async throws {
         let many = Many(count: .max, sent: Locked(0), seen: Locked(0), most: Locked(0))
         let engine = try Engine(
             configuration: quickConfiguration {

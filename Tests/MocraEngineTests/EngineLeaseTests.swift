@@ -76,7 +76,7 @@ struct EngineLeaseTests {
         return sink.items
     }
 
-    @Test func `a lease starts expired, and a renewal never shortens it`() {
+    @Test func `a cluster node's lease starts expired, and a renewal never shortens it`() {
         let lease = LeaseDeadline()
         #expect(!lease.isValid)
         lease.extend(to: LoopInstant.now().advanced(byMs: 3_600_000))
@@ -85,14 +85,14 @@ struct EngineLeaseTests {
     }
 
     @Test(arguments: ["page", "robots.txt", "login"])
-    func `a run without a valid lease sends no request`(first: String) async throws {
+    func `a run sends no request while its cluster node has no valid lease`(first: String) async throws {
         let spider = Paged(login: first == "login" ? Paged.Token() : nil)
         let summary = try await run(spider, LeaseDeadline(), robots: first == "robots.txt" ? .obey : .ignore)
         #expect(summary.outcome == .cancelled && site.visits.isEmpty)
         #expect(try await finish(spider).count == 3)
     }
 
-    @Test func `a renewal does not revive a run that was fenced`() async {
+    @Test func `a run cancelled by the expiry of its node's lease stays cancelled after a renewal`() async {
         let lease = LeaseDeadline()
         let coordinator = RunCoordinator(laneCount: 1, moduleCount: 1, pagesMax: nil)
         let fence = RunFence(lease, coordinator)
@@ -106,7 +106,9 @@ struct EngineLeaseTests {
     }
 
     @Test(arguments: [true, false])
-    func `a shard delivers to a shared sink only under its lease`(isValid: Bool) async throws {
+    func `a shard writes items to a shared sink only while its node's lease is valid`(isValid: Bool)
+        async throws
+    {
         let (folder, sink) = (try TemporaryDirectory(), KeepingSink())
         let shared = try await SharedSinks(
             [("kept", sink)], run: RunIdentifier(high: 1, low: 2), directory: folder.path,
@@ -125,7 +127,9 @@ struct EngineLeaseTests {
         #expect(sink.lines.count == (isValid ? 1 : 0))
     }
 
-    @Test func `the lease is checked after the last wait before a request`() async throws {
+    @Test
+    func `a request is not sent if the node's lease expires while middleware holds the request`() async throws
+    {
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         let lease = lease(ms: 500)
         try engine.register(Paged())
@@ -136,7 +140,9 @@ struct EngineLeaseTests {
         #expect(summary.outcome == .cancelled && site.visits.isEmpty && summary.ledger.dead == 0)
     }
 
-    @Test func `a request's maySend check fails once its run's lease has expired`() async throws {
+    @Test
+    func `a request in flight may no longer be sent once its cluster node's lease has expired`() async throws
+    {
         site.set("http://a.test/", FakeAnswer(hangs: true))
         let wasAllowed = Locked<Bool?>(nil)
         _ = try await run(to: RecordingServerSink()) { [site] in
@@ -147,7 +153,7 @@ struct EngineLeaseTests {
         #expect(site.visits.first?.request.maySend?() == false)
     }
 
-    @Test func `the expiry of a run's lease aborts a fetch in flight`() async throws {
+    @Test func `the expiry of a cluster node's lease aborts its run's fetch in flight`() async throws {
         site.set("http://a.test/1", FakeAnswer(hangs: true))
         let sink = RecordingServerSink()
         let summary = try await run(to: sink) { [site] in site.count("http://a.test/1") == 1 }
@@ -157,7 +163,10 @@ struct EngineLeaseTests {
         #expect(Set(items.map(\.identity)).count == 3)
     }
 
-    @Test func `an expired lease stops sink deliveries, and a resume delivers the items`() async throws {
+    @Test
+    func `a node whose lease has expired stops sink deliveries, and a resume delivers the items`()
+        async throws
+    {
         let attempts = Locked(0)
         let sink = RecordingServerSink {
             attempts.update { $0 += 1 }
@@ -168,7 +177,7 @@ struct EngineLeaseTests {
         #expect(try await finish().count == 3)
     }
 
-    @Test func `a network sink sends nothing if its delivery guard refuses`() async throws {
+    @Test func `a network sink sends nothing if its check before each delivery fails`() async throws {
         let sink = RecordingServerSink()
         sink.sender.guardDeliveries { false }
         try await sink.write(ItemBatch(lines: Array("1\n".utf8), count: 1))

@@ -63,7 +63,8 @@ struct EngineLifeTests {
         return (summary, downloader.site)
     }
 
-    @Test(arguments: [1, 2, 4]) func `max_pages is met exactly`(lanes: Int) async throws {
+    @Test(arguments: [1, 2, 4])
+    func `a crawl with max_pages fetches exactly that many pages`(lanes: Int) async throws {
         let (summary, site) = try await endless(lanes: lanes) { $0.frontier.maxPages = 57 }
         #expect(site.visits.count == 57)
         #expect(summary.pages == 57 && summary.outcome == .limited(.maxPages))
@@ -73,7 +74,7 @@ struct EngineLifeTests {
         #expect(summary.skips[.budget, default: 0] == summary.ledger.filtered)
     }
 
-    @Test func `max_pages ends a crawl whose hosts all wait`() async throws {
+    @Test func `a crawl ends at max_pages without waiting out its hosts' politeness delays`() async throws {
         // The delay is longer than the suite's time limit.
         let (summary, _) = try await endless(lanes: 2) {
             $0.frontier.maxPages = 3
@@ -88,7 +89,8 @@ struct EngineLifeTests {
         #expect(crawled.summary.outcome == .completed && crawled.items.count == 2)
     }
 
-    @Test(arguments: [1, 3]) func `a stop finishes fetches in flight and leaves the rest queued`(lanes: Int)
+    @Test(arguments: [1, 3])
+    func `stopping a crawl finishes the fetches in flight and leaves the other URLs queued`(lanes: Int)
         async throws
     {
         let (summary, site) = try await endless(
@@ -114,7 +116,8 @@ struct EngineLifeTests {
         #expect(crawled.summary.ledger.queued > 0 && crawled.summary.ledger.leased == 0)
     }
 
-    @Test(arguments: [1, 2]) func `cancelling aborts hung fetches and requeues their pages`(lanes: Int)
+    @Test(arguments: [1, 2])
+    func `cancelling a crawl aborts hung fetches and requeues their pages`(lanes: Int)
         async throws
     {
         var hanging = FakeAnswer.page()
@@ -136,7 +139,7 @@ struct EngineLifeTests {
         #expect(summary.ledger.isBalanced)
     }
 
-    @Test func `cancelling the task cancels the run`() async throws {
+    @Test func `cancelling the Swift task that runs an engine cancels the crawl`() async throws {
         var hanging = FakeAnswer.page()
         hanging.hangs = true
         let site = FakeSite(["http://a.test/": hanging])
@@ -157,7 +160,7 @@ struct EngineLifeTests {
         #expect(summary.outcome == .stopped && site.visits.isEmpty)
     }
 
-    @Test func `an engine runs once, and not without a module`() async throws {
+    @Test func `an engine refuses to run without a module, or to run a second time`() async throws {
         let engine = try Engine(configuration: quickConfiguration())
         await #expect(throws: EngineError.noModules) {
             try await engine.crawl(downloader: FakeDownloader(FakeSite()))
@@ -224,7 +227,8 @@ struct EngineLifeTests {
 
     // MARK: Politeness, in real time
 
-    @Test(arguments: [1, 2, 4]) func `the delay between two requests to a host is never undercut`(lanes: Int)
+    @Test(arguments: [1, 2, 4])
+    func `two requests to one host are never closer than the politeness delay`(lanes: Int)
         async throws
     {
         let site = FakeSite()

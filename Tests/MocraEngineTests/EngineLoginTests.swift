@@ -124,7 +124,9 @@ struct EngineLoginTests {
     }
 
     @Test(arguments: [false, true], [false, true])
-    func `an expired session causes one login for all pages`(token: Bool, isKept: Bool) async throws {
+    func `an expired session causes a single new login, which all waiting pages share`(
+        token: Bool, isKept: Bool
+    ) async throws {
         let forum = Members(pages: 60, pagesPerSession: 25, takesToken: token)
         let (engine, sink) = try engine(Reader(usesToken: token))
         let summary = try await engine.run(
@@ -171,7 +173,7 @@ struct EngineLoginTests {
         let (second, _) = try engine(Reader())
         let summary = try await second.run(
             RunOptions(), downloader: forum.downloader, store: Reopened(store))
-        // On a busy machine the first run may have done it all.
+        // On a busy machine the first run may have fetched every page.
         let logins = begun.ledger.done == 31 ? 1 : 2
         #expect(summary.ledger.done == 31 && forum.state.withLock { $0.logins } == logins)
     }
@@ -185,7 +187,8 @@ struct EngineLoginTests {
     }
 
     /// Every third page is forbidden even with a valid session.
-    @Test func `pages that are always forbidden do not each cause a login`() async throws {
+    @Test
+    func `pages that are forbidden even with a valid session do not each cause a new login`() async throws {
         let forum = Members(pages: 90, pagesPerSession: 1_000, forbidden: { $0 % 3 == 0 })
         let (engine, sink) = try engine(Reader())
         let summary = try await engine.run(RunOptions(), downloader: forum.downloader, store: nil)
@@ -193,7 +196,8 @@ struct EngineLoginTests {
         #expect(forum.state.withLock { $0.logins } <= 10)
     }
 
-    @Test func pagesRefusedAtTheLoginLimitBecomeDeadLetters() async throws {
+    @Test("pages that need a new login are dead-lettered once the limit on logins is reached")
+    func pagesRefusedAtTheLoginLimitBecomeDeadLetters() async throws {
         let forum = Members(pages: 300, pagesPerSession: 25)
         let (engine, sink) = try engine(Reader())
         let summary = try await engine.run(RunOptions(), downloader: forum.downloader, store: MemoryStore())
@@ -201,7 +205,7 @@ struct EngineLoginTests {
         #expect(sink.lines.count + summary.ledger.dead == 301)
     }
 
-    @Test func `a login that grants no access is repeated at most once`() async throws {
+    @Test func `a login that succeeds but unlocks no page is repeated at most once`() async throws {
         let forum = Members(pages: 5, pagesPerSession: 0, takesToken: true)
         let (engine, _) = try engine(Reader(usesToken: true))
         let summary = try await engine.run(RunOptions(), downloader: forum.downloader, store: nil)

@@ -107,7 +107,10 @@ struct EngineModuleTests {
         return request
     }
 
-    @Test(arguments: [1, 2]) func `a step starts another with typed input`(lanes: Int) async throws {
+    @Test(arguments: [1, 2])
+    func `a workflow step starts another step with a typed input, and a wrong type is an error`(lanes: Int)
+        async throws
+    {
         let site = FakeSite(["http://shop.test/list": .text("7 8")])
         for id in 7...10 { site.set("http://shop.test/item/\(id)", .page()) }
         let (summary, lines) = try await run(Catalogue(), site, lanes: lanes)
@@ -135,7 +138,10 @@ struct EngineModuleTests {
         #expect(notice.url == "http://a.test/bad" && notice.message.contains("no price on the page"))
     }
 
-    @Test func `a page is dead-lettered if its status or failure hook throws`() async throws {
+    @Test
+    func `a page is dead-lettered if the module's handler for an error status or failed fetch throws`()
+        async throws
+    {
         let site = FakeSite(["http://a.test/gone": .status(410), "http://a.test/reset": .failure(.protocol)])
         let module = Probe(
             start: [try request("http://a.test/gone"), try request("http://a.test/reset")],
@@ -178,7 +184,10 @@ struct EngineModuleTests {
         #expect(lines.sorted() == ["\"Large on mocra-parse-0 with 1\"", "\"Small on fake-lane-0 with 0\""])
     }
 
-    @Test func `finish drops a page's follow-up requests, and stop ends the run`() async throws {
+    @Test
+    func `a parser that calls finish drops the page's follow-up requests, and stop ends the run`()
+        async throws
+    {
         let site = FakeSite(["http://a.test/": .page(), "http://a.test/stop": .page()])
         let finishing = Probe(start: ["http://a.test/"]) { _ in
             var output = NodeOutput.requests(["http://a.test/stop"])
@@ -199,9 +208,7 @@ struct EngineModuleTests {
     }
 
     @Test(arguments: [nil, ["*"], ["a.test", "b.test"], ["b.test"]] as [[String]?])
-    func `a spider writes its Codable items for the hosts in its scope`(
-        scope: [String]?
-    ) async throws {
+    func `a spider outputs Codable items only from the hosts in its scope`(scope: [String]?) async throws {
         struct Titles: Spider {
             static let name = "titles"
             let options: ModuleOptions
@@ -237,7 +244,7 @@ struct EngineModuleTests {
         #expect(lines.sorted() == titles.map { "{\"number\":1.5,\"title\":\"\($0)\"}" })
     }
 
-    @Test func `two modules see the same page, each once`() async throws {
+    @Test func `two modules that request the same URL each fetch it once`() async throws {
         let site = FakeSite(["http://a.test/": .page(["/"])])
         let engine = try Engine(configuration: quickConfiguration())
         try engine.register(Probe(start: ["http://a.test/"]) { _ in .items(["probe"]) })
@@ -275,12 +282,13 @@ struct EngineSelectorTests {
         return (try await engine.crawl(downloader: FakeDownloader(site)), sink.lines)
     }
 
-    @Test func `a spider reads its page by selectors, and follows what they find`() async throws {
+    @Test
+    func `a spider extracts items with CSS selectors, and follows the links that they select`() async throws {
         let (summary, lines) = try await run("b")
         #expect(lines == ["\"1\"", "\"2\"", "\"3\""] && summary.ledger.done == 2)
     }
 
-    @Test func `a selector that is wrong fails the page, and says where`() async throws {
+    @Test func `an invalid CSS selector fails the page, and the error gives its position`() async throws {
         let (summary, lines) = try await run("b:hover")
         #expect(lines.isEmpty && summary.errors == [.parse: 1])
         #expect(summary.notices.first?.message.contains("at character 3") == true, "\(summary.notices)")

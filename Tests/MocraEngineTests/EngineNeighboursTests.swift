@@ -99,7 +99,9 @@ struct EngineNeighboursTests {
     }
 
     @Test(arguments: [false, true])
-    func `a module at its error limit stops alone, and can be resumed`(isKept: Bool) async throws {
+    func `a module that reaches its error limit stops while others continue, and can be resumed`(isKept: Bool)
+        async throws
+    {
         let store = isKept ? MemoryStore() : nil
         let site = site()
         let options = ModuleOptions(maxErrors: 5)
@@ -116,7 +118,7 @@ struct EngineNeighboursTests {
 
     @Test func `a rate-limited module does not hold up another module`() async throws {
         let site = site()
-        // By itself, the slow one would take 80 s.
+        // The rate-limited module alone would take 80 s.
         let result = try await run(
             Left(options: ModuleOptions(rateLimit: 0.5)), Right(), site,
             RunOptions(), { $0.politeness.perHostConcurrency = 1 },
@@ -146,7 +148,9 @@ struct EngineNeighboursTests {
     }
 
     @Test(arguments: [false, true])
-    func `rate-limited pages count against max_pages only when fetched`(isKept: Bool) async throws {
+    func `pages that wait for a module's rate limit count against max_pages only when fetched`(isKept: Bool)
+        async throws
+    {
         let store = isKept ? MemoryStore() : nil
         var fetched = 0
         for limit in [6, 12] {
@@ -159,7 +163,7 @@ struct EngineNeighboursTests {
         }
     }
 
-    @Test func `a stopped module's queued pages do not use up their host's budget`() async throws {
+    @Test func `a stopped module's queued pages do not use up their host's page limit`() async throws {
         let result = try await run(
             Left(options: ModuleOptions(maxErrors: 2), fails: true), Right(), site(), store: MemoryStore()
         ) { $0.frontier.maxPagesPerHost = 60 }

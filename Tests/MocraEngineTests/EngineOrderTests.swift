@@ -24,7 +24,7 @@ struct EngineOrderTests {
     @Test(arguments: [
         (FrontierStrategy.breadth, ["/", "/a", "/b", "/moved", "/deep"]),
         (.best, ["/", "/a", "/b", "/deep", "/moved"]),
-    ]) func `the frontier strategy orders by depth or by discovery`(
+    ]) func `the breadth strategy fetches URLs by depth, and the best strategy in order of discovery`(
         strategy: FrontierStrategy, order: [String]
     ) async throws {
         // A redirect does not add depth.
@@ -59,7 +59,8 @@ struct EngineOrderTests {
         }
     }
 
-    @Test(arguments: [false, true]) func `a run waits until a scheduled request is due`(
+    @Test(arguments: [false, true])
+    func `a request with a future start time is fetched only when due, and the run waits for it`(
         isKept: Bool
     ) async throws {
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })

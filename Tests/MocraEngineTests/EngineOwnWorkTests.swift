@@ -124,7 +124,7 @@ private struct FormSpider: Spider {
         return (sink.lines.map { $0.filter { $0 != "\"" } }.sorted(), warnings)
     }
 
-    @Test("a URL is fetched once for each step input, but only once for all links to it")
+    @Test("a URL is fetched again for each workflow input that requests it, but only once for links")
     func eachInputIsItsOwnWorkAndLinksAreNot() async throws {
         let result = try await crawl(SharedAuthors()) { _ in
             html("<a href=0></a><a href=1></a>")
@@ -133,7 +133,7 @@ private struct FormSpider: Spider {
         #expect(result.lines == books + ["link /authors/0", "link /authors/1"])
     }
 
-    @Test("searches that share a session each get the results of their own term")
+    @Test("searches that share a server-side session each get the results for their own search term")
     func aTermNeverGetsTheResultsOfAnother() async throws {
         let term = Mutex("")
         let result = try await crawl(SpiderModule(spider: Searches())) { request in
@@ -172,7 +172,7 @@ private struct FormSpider: Spider {
         #expect(result.warnings == ["selector_unmatched forum/page h9"])
     }
 
-    @Test("a run from an earlier version keeps its way of deduplicating requests")
+    @Test("a run begun by an earlier version resumes with that version's request deduplication")
     func aRunKeepsTheIdentitiesThatItBeganWith() async throws {
         let store = MemoryStore()
         var batch = StoreBatch()

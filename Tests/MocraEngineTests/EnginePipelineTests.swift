@@ -100,7 +100,9 @@ private struct Titles: Spider {
         #expect(last.request.headers.contains(Titles().field) == (target == home))
     }
 
-    @Test(arguments: ["scope", "credentials"])
+    @Test(
+        "a page is dead-lettered if middleware replaces its request with an out-of-scope or unsafe one",
+        arguments: ["scope", "credentials"])
     func aPageIsDeadLetteredIfMiddlewaresReplacementRequestIsRefused(reason: String)
         async throws
     {
@@ -144,7 +146,7 @@ private struct Titles: Spider {
     }
 
     @Test(
-        "when a session given in a header expires, pages are dead-lettered with a warning",
+        "when a login given as a Cookie or Authorization header expires, pages are dead-lettered",
         arguments: ["Cookie", "Authorization"])
     func aSessionInAHeaderExpires(name: String) async throws {
         site.set(home, .page((0..<6).map { "/\($0)" }))

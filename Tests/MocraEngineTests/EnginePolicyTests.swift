@@ -24,7 +24,8 @@ struct EnginePolicyTests {
         FakeSite(["http://a.test/": .page([path]), "http://a.test\(path)": answer])
     }
 
-    @Test func `a policy override dead-letters a 404, but only on its own domain`() async throws {
+    @Test
+    func `an error policy override dead-letters a 404, but only on the domain that it names`() async throws {
         var gone = PolicyOverride()
         gone.kind = ErrorKind(status: 404)
         gone.deadLetter = .always
@@ -35,7 +36,7 @@ struct EnginePolicyTests {
         #expect(elsewhere.ledger.dead == 0 && elsewhere.ledger.done == 2)
     }
 
-    @Test func `a policy override sets the number of retries and can raise an alert`() async throws {
+    @Test func `an error policy override sets the number of retries and can raise an alert`() async throws {
         var unsteady = PolicyOverride()
         unsteady.kind = ErrorKind(status: 500)
         unsteady.maxRetries = 4
@@ -53,15 +54,15 @@ struct EnginePolicyTests {
         #expect(other.count("http://a.test/500") == 1)
     }
 
-    @Test func `an empty policy override is refused before the run`() {
+    @Test func `an engine refuses an error policy override that sets nothing`() {
         #expect(throws: EngineError.self) {
             try Engine(configuration: quickConfiguration { $0.policy.overrides = [PolicyOverride()] })
         }
     }
 
     /// Twelve hosts share one address, and its limit must hold across lanes.
-    @Test(arguments: [1, 3]) func `hosts at one address share its concurrency limit`(lanes: Int) async throws
-    {
+    @Test(arguments: [1, 3])
+    func `hosts on one IP address share that address's concurrency limit`(lanes: Int) async throws {
         let site = FakeSite()
         var urls: [String] = []
         for host in 0..<12 {

@@ -57,7 +57,7 @@ struct EngineRetentionTests {
         #expect(try !frontier.crawlLog.cut(before: moment, &nothing) && nothing.isEmpty)
     }
 
-    @Test func `a log row dated in the future does not block the deletion of old rows`() throws {
+    @Test func `a crawl log row dated in the future does not block the deletion of expired rows`() throws {
         let store = MemoryStore()
         var batch = StoreBatch()
         for (index, at) in [10, 9_000_000, 20, 30, 500].enumerated() {
@@ -104,7 +104,9 @@ struct EngineRetentionTests {
         #expect(try await eventually { try await run(keptMs: 1_000) == 0 })
     }
 
-    @Test func `mocra why reports an expired log record, and nothing is fetched again`() async throws {
+    @Test
+    func `mocra why says when a URL's log record has expired, and the URL is not fetched again`() async throws
+    {
         let directory = try TemporaryDirectory()
         let site = FakeSite(["http://a.test/": .page(["/1"]), "http://a.test/1": .page(["/"])])
         func run(keptMs: Int?) async throws -> URLHistory? {

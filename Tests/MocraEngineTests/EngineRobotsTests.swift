@@ -8,7 +8,8 @@ import Testing
 
 @Suite("Engine: robots.txt", .timeLimit(.minutes(10)))
 struct EngineRobotsTests {
-    @Test func `robots_txt files that hang leave the workers to other hosts`() async throws {
+    @Test
+    func `hanging robots.txt requests do not stop other hosts' pages from being fetched`() async throws {
         let site = FakeSite(["http://fast.test/robots.txt": .text("User-agent: *\nDisallow:")])
         let pages = (0..<40).map { "http://fast.test/\($0)" }
         for page in pages { site.set(page, .page()) }
@@ -33,7 +34,7 @@ struct EngineRobotsTests {
         #expect(site.urls.count { $0.contains("slow") } <= 3, "one worker is kept for pages")
     }
 
-    @Test func `a hung robots_txt does not block other origins on its host`() async throws {
+    @Test func `a hung robots.txt does not block other origins on its host`() async throws {
         var slow = FakeAnswer()
         slow.hangs = true
         let site = FakeSite(["http://a.test/robots.txt": slow, "http://a.test:81/": .page(["/1", "/2"])])
@@ -51,7 +52,7 @@ struct EngineRobotsTests {
         #expect(site.count("http://a.test/") == 0)
     }
 
-    @Test func `a robots_txt request has a size limit and a timeout`() async throws {
+    @Test func `a robots.txt request has a size limit and a timeout`() async throws {
         let site = FakeSite(["http://a.test/": .page()])
         _ = try await crawl(site, from: ["http://a.test/"]) { $0.download.fetch.timeoutMs = 9_000 }
         let visit = try #require(site.visits.first { $0.url == "http://a.test/robots.txt" })
@@ -63,14 +64,14 @@ struct EngineRobotsTests {
     }
 
     @Test(arguments: [(429, 0), (500, 0), (503, 0), (999, 0), (404, 1), (403, 1), (401, 1), (410, 1)])
-    func `the status of robots_txt decides whether pages are fetched`(status: Int, pages: Int) async throws {
+    func `the status of robots.txt decides whether pages are fetched`(status: Int, pages: Int) async throws {
         let site = FakeSite(["http://a.test/robots.txt": .status(status), "http://a.test/": .page()])
         let crawled = try await crawl(site, from: ["http://a.test/"])
         #expect(site.count("http://a.test/") == pages)
         #expect(crawled.summary.skips == (pages == 0 ? [.robots: 1] : [:]))
     }
 
-    @Test func `robots_txt may redirect five times, and counts as missing at the sixth`() async throws {
+    @Test func `robots.txt may redirect five times, and counts as missing at the sixth`() async throws {
         for hops in [5, 6] {
             let site = FakeSite(["http://a.test/": .page()])
             site.set("http://a.test/robots.txt", .redirect(301, "http://h1.test/r"))

@@ -75,7 +75,9 @@ struct EngineSessionPoolTests {
     }
 
     @Test(arguments: [false, true])
-    func `a refused session is dropped, and another retries its page`(isKept: Bool) async throws {
+    func `a pooled session that a site blocks is dropped, and its page is retried with another`(isKept: Bool)
+        async throws
+    {
         let site = Wary(patience: 7)
         let (engine, sink) = try engine(ModuleOptions(sessionPool: SessionPool(size: 4)))
         let summary = try await engine.run(
@@ -89,7 +91,8 @@ struct EngineSessionPoolTests {
         #expect(seen.made >= 9 && seen.refused >= 5 && seen.stubborn <= seen.refused)
     }
 
-    @Test func aPageIsRetriedWithAtMostThreeOtherSessions() async throws {
+    @Test("a page that blocks every session is retried with at most three other sessions")
+    func aPageIsRetriedWithAtMostThreeOtherSessions() async throws {
         let site = Wary(patience: 0)
         let (engine, _) = try engine(ModuleOptions(sessionPool: SessionPool(size: 1)))
         let summary = try await engine.run(downloader: site.downloader)
@@ -107,7 +110,7 @@ struct EngineSessionPoolTests {
         #expect(sessions.count == 6 || sessions.count == 7, "\(sessions)")
     }
 
-    @Test func `pooled sessions take turns, and end after their last fetch`() {
+    @Test func `a session pool rotates its sessions, and retires one only after its last fetch has ended`() {
         var machine = SessionPoolMachine(SessionPool(size: 2, pagesMax: 2))
         func take(_ wanted: Int? = nil) -> Int { machine.take(wants: wanted) }
         func end(_ number: Int, isPage: Bool = true, isRefused: Bool = false) -> Bool {
@@ -130,7 +133,10 @@ struct EngineSessionPoolTests {
         #expect(numbers == [41, 41, 42], "sessions with cookies were left for new ones")
     }
 
-    @Test func `a redirect that sets a cookie does not use up its session's page limit`() async throws {
+    @Test
+    func `a redirect that only sets a cookie does not count against a pooled session's page limit`()
+        async throws
+    {
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         try engine.register(Gated())
         let sink = KeepingSink()
@@ -170,7 +176,8 @@ struct EngineSessionPoolTests {
         func parse(_ page: borrowing Response, into output: inout Output<String>) throws {}
     }
 
-    @Test func `a downloader that never answers does not hold the run`() async throws {
+    @Test
+    func `a fetch times out if a custom downloader never returns and ignores cancellation`() async throws {
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         try engine.register(Stuck())
         // This downloader also ignores cancellation.

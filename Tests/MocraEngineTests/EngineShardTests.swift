@@ -70,7 +70,7 @@ struct EngineShardTests {
         #expect(throws: StoreError.self) { try change(body) }?.description ?? ""
     }
 
-    @Test func `crashes between a page and its transfers lose and repeat nothing`() async throws {
+    @Test func `a crash while links move between store partitions loses and repeats no page`() async throws {
         let store = MemoryStore()
         var crashesInTransit = 0
         for start in 0..<200 {
@@ -86,7 +86,9 @@ struct EngineShardTests {
         Issue.record("the crawl did not complete")
     }
 
-    @Test func `a shard is exported mid-crawl, dropped and imported, and the crawl ends exact`() async throws
+    @Test
+    func `a crawl fetches each page once after a shard is exported, dropped and imported midway`()
+        async throws
     {
         #expect(try await crawl(lanes: 2, maxPages: 25).outcome == .limited(.maxPages))
         let exported = try change { shards throws(StoreError) in try shards.export(shard, to: file) }
@@ -110,7 +112,9 @@ struct EngineShardTests {
         #expect(try StoredRun.verify(state).isWhole)
     }
 
-    @Test func `a stale, damaged or foreign export changes nothing`() async throws {
+    @Test
+    func `a stale, damaged or mismatched shard export is refused, and the crawl is unaffected`() async throws
+    {
         let stale = directory.file("stale.shard")
         _ = try await crawl(lanes: 2, maxPages: 1)
         let unused = RunShards.shard(ofHost: "typo.test")
@@ -141,7 +145,7 @@ struct EngineShardTests {
         try expectExact(try await crawl(lanes: 2))
     }
 
-    @Test func `an interrupted import must be repeated before the crawl resumes`() async throws {
+    @Test func `a crawl refuses to resume until an interrupted shard import is repeated`() async throws {
         let store = MemoryStore()
         _ = try await crawl(lanes: 2, maxPages: 40, store: Reopened(store))
         _ = try RunShards(store).export(shard, to: file)

@@ -63,14 +63,17 @@ struct EngineSharedCacheTests {
         return sink.lines
     }
 
-    @Test func `runs share the cache that they are given, and otherwise have their own`() async throws {
+    @Test
+    func `runs given the same SharedCache share its values, and other runs each get their own`() async throws
+    {
         #expect(try await run() + run() == ["4", "4"])
         var options = RunOptions()
         options.cache = try SharedCache.local(CacheConfiguration(), directory: nil)
         #expect(try await run(options) + run(options) == ["4", "10"])
     }
 
-    @Test func `a persistent run keeps its cache, and creates it only when used`() async throws {
+    @Test
+    func `a run's key-value cache survives a resume, and is created on disk only when used`() async throws {
         let directory = try TemporaryDirectory()
         let again = RunOptions(startsAgain: true)
         #expect(try await run(in: directory.path) + run(again, in: directory.path) == ["4", "10"])
@@ -92,7 +95,7 @@ struct EngineSharedCacheTests {
     @Test(arguments: [
         "raft.addr", "cache.backend", "channel_config.kafka.brokers", "channel_config.nats.url",
     ])
-    func `an engine refuses cluster settings`(key: String) throws {
+    func `an Engine refuses cluster settings, and its error points to NodeService`(key: String) throws {
         var configuration = EngineConfiguration()
         switch key {
         case "raft.addr": configuration.raft.address = "127.0.0.1:7000"

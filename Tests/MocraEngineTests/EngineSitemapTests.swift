@@ -53,7 +53,7 @@ struct EngineSitemapTests {
         return site
     }
 
-    @Test func `a crawl follows robots_txt through sitemap indexes to the pages in scope`() async throws {
+    @Test func `a crawl follows robots.txt through sitemap indexes to the pages in scope`() async throws {
         let crawled = try await crawl(try site(), from: ["http://a.test/"])
         #expect(
             crawled.urls
@@ -73,7 +73,7 @@ struct EngineSitemapTests {
         #expect(site.count("http://a.test/robots.txt") == 1)
     }
 
-    @Test func `sitemap entries add no depth, and are found even if robots_txt is ignored`()
+    @Test func `sitemap entries add no depth, and are found even if robots.txt is ignored`()
         async throws
     {
         let crawled = try await crawl(try site(), from: ["http://a.test/"]) {

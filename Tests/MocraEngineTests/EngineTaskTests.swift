@@ -125,7 +125,9 @@ struct EngineTaskTests {
     }
 
     @Test(arguments: [false, true])
-    func `seeds replace a spider's own and define its scope`(isPersistent: Bool) async throws {
+    func `a task's seed URLs replace the spider's own, and define the crawl's scope`(isPersistent: Bool)
+        async throws
+    {
         try await run(TaskInput(seeds: ["http://new.test/"]), store: isPersistent ? MemoryStore() : nil) {
             try $0.register(Member())
         }
@@ -133,14 +135,16 @@ struct EngineTaskTests {
     }
 
     @Test(arguments: [false, true])
-    func `credentials stay with the module's own origins`(isPersistent: Bool) async throws {
+    func `a module's credentials are not sent to other origins that a task's seed URLs add`(
+        isPersistent: Bool
+    ) async throws {
         let task = TaskInput(seeds: ["http://new.test/", "http://own.test/7"])
         try await run(task, store: isPersistent ? MemoryStore() : nil) { try $0.register(Member()) }
         #expect(site.count("http://new.test/") == 1 && headers(to: "new.test").isEmpty)
         #expect(headers(to: "own.test") == ["Authorization", "X-Session", "Cookie"])
     }
 
-    @Test func `an explicit scope applies to seeds`() async throws {
+    @Test func `a task is refused if a seed URL is outside the module's explicit scope`() async throws {
         let spider = Member(
             options: ModuleOptions(scope: CrawlScope(seeds: [try WebURL("http://own.test/")])))
         let outside = TaskInput(seeds: ["http://www.own.test/", "http://new.test/"])
@@ -151,7 +155,7 @@ struct EngineTaskTests {
         #expect(site.visits.isEmpty)
     }
 
-    @Test func `the address policy applies to seeds`() async throws {
+    @Test func `a task's seed URL at a private address is blocked`() async throws {
         let origin = try ScriptedOrigin { _ in .html("") }
         var options = RunOptions()
         options.task = TaskInput(seeds: [origin.url()])
@@ -171,7 +175,10 @@ struct EngineTaskTests {
         #expect(site.urls == ["http://own.test/7", "http://own.test/footer"])
     }
 
-    @Test func `a module with credentials must list its origins`() async throws {
+    @Test
+    func `a module with credentials must list trustedOrigins before it accepts a task's seed URLs`()
+        async throws
+    {
         var shop = Shop(headers: [HeaderField("Authorization", "secret")])
         let task = TaskInput(seeds: ["http://new.test/", "http://own.test/7"], step: "detail")
         #expect(try refusal(task) { try $0.register(shop) }.contains("trustedOrigins"))
@@ -182,7 +189,10 @@ struct EngineTaskTests {
         #expect(headers(to: "new.test").isEmpty && headers(to: "own.test") == ["Authorization"])
     }
 
-    @Test func `a declared module takes seeds or an input`() async throws {
+    @Test
+    func `a module declared in a file runs a task that gives either seed URLs or a step's input`()
+        async throws
+    {
         try await run(TaskInput(seeds: ["http://new.test/"])) { try $0.register(try declared()) }
         try await run(TaskInput(step: "detail", input: "{\"id\": 9}")) { try $0.register(try declared()) }
         #expect(site.urls == ["http://new.test/", "http://api.test/5", "http://api.test/9"])
@@ -203,7 +213,8 @@ struct EngineTaskTests {
         }
     }
 
-    @Test func `an invalid task is refused with a reason`() throws {
+    @Test
+    func `a task with invalid seed URLs, an unknown step or invalid input is refused with a reason`() throws {
         let cases = [
             (TaskInput(seeds: ["http://a.test/", "ftp://a.test/"]), "seeds[1]"),
             (TaskInput(seeds: Array(repeating: "", count: 100_001)), "at most 100000"),

@@ -78,7 +78,9 @@ struct EngineThresholdTests {
     }
 
     @Test(arguments: [FakeAnswer.status(404), .status(500), .failure(.connect), .failure(.dns)])
-    func `a site's own failures do not count against error limits`(answer: FakeAnswer) async throws {
+    func `HTTP errors and connection failures do not count towards a module's error limit`(answer: FakeAnswer)
+        async throws
+    {
         let summary = try await run(web { _ in answer }) {
             $0.crawler.taskMaxErrors = 5
             $0.crawler.moduleMaxErrors = 5

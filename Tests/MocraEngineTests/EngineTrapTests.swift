@@ -48,7 +48,7 @@ struct EngineTrapTests {
     /// Pages of the list that only the list itself links to.
     private func generated(_ urls: [String]) -> Int { listed(urls.filter { !$0.hasSuffix("0") }) }
 
-    @Test func `the trap guard cuts off an endless list without losing other pages`() async throws {
+    @Test func `trap detection cuts off an endless list without losing other pages`() async throws {
         let site = web()
         let summary = try await engine().crawl(downloader: FakeDownloader(site, lanes: 2))
         #expect(summary.outcome == .completed)
@@ -57,7 +57,7 @@ struct EngineTrapTests {
         #expect(summary.skips[.trap, default: 0] > 0 && summary.ledger.isBalanced)
     }
 
-    @Test func `without the trap guard, a repetitive list is crawled to its end`() async throws {
+    @Test func `without trap detection, a repetitive list is crawled to its end`() async throws {
         let site = web()
         let summary = try await engine { $0.frontier.trapGuard = false }.crawl(
             downloader: FakeDownloader(site))
@@ -65,7 +65,7 @@ struct EngineTrapTests {
         #expect(listed(site.urls) > 2_900)
     }
 
-    @Test func `a detected trap stays blocked after a resume`() async throws {
+    @Test func `a detected crawler trap stays blocked after a resume`() async throws {
         let site = web()
         let store = MemoryStore()
         let first = try await engine { $0.frontier.maxPages = 230 }.run(

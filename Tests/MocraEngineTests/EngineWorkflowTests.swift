@@ -149,15 +149,16 @@ struct EngineWorkflowTests {
         return (summary, lines)
     }
 
-    @Test(arguments: [1, 3]) func `a join combines the results of two steps once per key`(
-        lanes: Int
-    ) async throws {
+    @Test(arguments: [1, 3])
+    func `a workflow's join step combines the results of two steps once per key`(lanes: Int) async throws {
         let (summary, lines) = try await run(Shop(), Shop.site(0..<40), lanes: lanes)
         #expect(lines.sorted() == (0..<40).map { "\"d\($0)+r\($0) true at 2\"" }.sorted())
         #expect(summary.ledger.done == 1 + 3 * 40 && summary.errors.isEmpty && summary.skips.isEmpty)
     }
 
-    @Test func `a join with a missing part starts at the end of the run`() async throws {
+    @Test
+    func `a workflow's join step that lacks one input runs with the others when the crawl ends`() async throws
+    {
         let site = Shop.site(0..<3)
         site.set("http://reviews.test/1", .status(404))
         let (summary, lines) = try await run(Shop(), site, lanes: 2)
@@ -165,7 +166,9 @@ struct EngineWorkflowTests {
         #expect(summary.outcome == .completed)
     }
 
-    @Test func `steps without input start once and in order, and loops are bounded`() async throws {
+    @Test
+    func `workflow steps that need no input run in order, and a loop between steps is bounded`() async throws
+    {
         let site = FakeSite([
             "http://a.test/login": .page(), "http://a.test/search": .page(), "http://a.test/report": .page(),
         ])
@@ -213,7 +216,7 @@ struct EngineWorkflowTests {
     }
 
     @Test(arguments: [true, false])
-    func `a page is refetched once if the next step rejects its input`(
+    func `a page is refetched once if the next workflow step rejects the data extracted from it`(
         heals: Bool
     ) async throws {
         let site = FakeSite(["http://a.test/use": .page()])
@@ -229,7 +232,9 @@ struct EngineWorkflowTests {
     }
 
     @Test(arguments: [false, true])
-    func `many rejected inputs from one page cause one refetch and no errors`(isKept: Bool) async throws {
+    func `a page is refetched only once, however many of its outputs the next step rejects`(isKept: Bool)
+        async throws
+    {
         let site = FakeSite(["http://a.test/use": .page()])
         let words = { (word: String) in Array(repeating: word, count: 50).joined(separator: " ") }
         site.set("http://a.test/", .text(words("stale")), .text(words("fresh")))
@@ -290,7 +295,9 @@ struct EngineWorkflowTests {
     }
 
     @Test(arguments: [false, true])
-    func `a final join starts once, after all steps that send to it`(isKept: Bool) async throws {
+    func `a workflow's last join step runs once, after all the steps that feed it have finished`(isKept: Bool)
+        async throws
+    {
         let site = FakeSite([
             "http://a.test/1": .page(), "http://a.test/2": .page(), "http://a.test/sum3": .page(),
         ])
@@ -305,7 +312,7 @@ struct EngineWorkflowTests {
 
     /// Cancels the engine at random moments to simulate crashes, and resumes from the store.
     @Test(arguments: TestSize.first(1, of: 1...4 as ClosedRange<UInt64>))
-    func `a repeatedly aborted workflow completes each join once`(seed: UInt64) async throws {
+    func `a repeatedly aborted workflow runs its join step once per key`(seed: UInt64) async throws {
         let store = MemoryStore()
         let site = Shop.site(0..<60)
         site.set("http://reviews.test/7", .status(404))

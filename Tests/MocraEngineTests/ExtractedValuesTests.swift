@@ -47,7 +47,7 @@ struct ExtractedValuesTests {
     ]
 
     @Test(
-        "a declared field yields the value that its definition selects",
+        "a field in a module file yields the value that its selector and type specify",
         arguments: [
             ("css = 'td', type = 'list'", #"["1","","","n/a","5"]"#),
             ("css = 'td::text', type = 'list'", #"["1","","","n/a","5"]"#),
@@ -83,7 +83,7 @@ struct ExtractedValuesTests {
     }
 
     @Test(
-        "declared fields are extracted from irregular markup",
+        "a module file's fields are extracted from empty table cells and lazy-loaded images",
         arguments: [
             ("<table><tr><td><br><td> <i></i> <td>z", "css = 'td::text', type = 'list'", #"["","","z"]"#),
             ("<table><tr><td><td><b>x</b>", "css = 'td ::text', type = 'list'", #"["","x"]"#),
@@ -101,12 +101,13 @@ struct ExtractedValuesTests {
             try await parseDeclared("fields.f = { \(definition) }", page).items == ["{\"f\":\(expected)}"])
     }
 
-    @Test func aListOfEmptyCellsTakesItsDefault() async throws {
+    @Test("a list field that matches only empty table cells gets its default value")
+    func aListOfEmptyCellsTakesItsDefault() async throws {
         let step = "fields = { a = 'css:td', b = { css = 'td:empty', type = 'list', default = ['none'] } }"
         #expect(try await parseDeclared(step, Self.page).items == [#"{"a":"1","b":["none"]}"#])
     }
 
-    @Test("a step's each selector yields one item per element of embedded JSON")
+    @Test("a step's 'each' selector can iterate over JSON in a script, and yields one item per element")
     func eachIteratesOverEmbeddedJSON() async throws {
         let step = """
             each = 'js:STATE >> json:$.items[*]'
@@ -127,7 +128,7 @@ struct ExtractedValuesTests {
         #expect(output.requests.map { String($0.url.requestTarget) } == paths)
     }
 
-    @Test("--select accepts lists, chained selectors and headers")
+    @Test("--select accepts list fields, chained selectors and response headers")
     func selectFlagTakesChains() throws {
         let page = Response(try fixture(Self.page, headers: Self.headers))
         var writer = JSONWriter()
@@ -158,7 +159,9 @@ struct ExtractedValuesTests {
         #expect(html == #"<li><a href="a">A</a></li>"#)
     }
 
-    @Test("an invalid selector chain is refused", arguments: ["a >> header:etag", "a >> js:", "a >> json:["])
+    @Test(
+        "an invalid chain of selectors joined by >> is refused",
+        arguments: ["a >> header:etag", "a >> js:", "a >> json:["])
     func refusesWrongChains(_ text: String) {
         #expect(throws: ExtractionError.self) { try PageExpression("css", text) }
     }

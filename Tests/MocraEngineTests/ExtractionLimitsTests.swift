@@ -28,13 +28,16 @@ import Testing
         #expect(last.warnings.map(\.severity) == (max.isEmpty ? [.limit] : []))
     }
 
-    @Test(arguments: ["select:has(.z) .a", ":nth-last-child(n of .a)", "option:not(:checked)"])
+    @Test(
+        "costly CSS pseudo-classes match a list of 20,000 options within the extraction limits",
+        arguments: ["select:has(.z) .a", ":nth-last-child(n of .a)", "option:not(:checked)"])
     func selectorsHandleLongLists(_ selector: String) throws {
         let page = "<select>" + String(repeating: "<option class=a>", count: 20_000) + "<option class=z>"
         #expect(HTMLDocument(page, url: try WebURL("http://a.test/")).css(selector).count == 20_000)
     }
 
-    @Test func randomTextIsConvertedOrReported() throws {
+    @Test("number, date and JSON conversion of random text gives a valid value or none")
+    func randomTextIsConvertedOrReported() throws {
         var random = SeededRandom(seed: 1)
         let pieces = "1|0|12|234|2024|99999999999999999999|.|,| |'|-|/|:|$|k|pm|mar|٣|\u{301}|\"|\\|]|/*"
             .split(separator: "|")
@@ -54,7 +57,8 @@ import Testing
         }
     }
 
-    @Test func cssAndXPathAgreeOnDamagedXML() throws {
+    @Test("CSS and XPath find the same number of elements in randomly corrupted XML")
+    func cssAndXPathAgreeOnDamagedXML() throws {
         var random = SeededRandom(seed: 2)
         let feed = """
             <!DOCTYPE feed [<!ENTITY e "<i>x</i>">]><feed xmlns="urn:a" xmlns:m='urn:m'><?p x?>

@@ -54,7 +54,8 @@ struct ForecastTests {
         #expect(machine.observed(later) == .over(ms: 400_000))
     }
 
-    @Test func `a host's time left is one delay per queued URL, including retries`() throws {
+    @Test
+    func `a host's estimated time left is one politeness delay per queued URL, including retries`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 500 }
         for path in ["1", "2", "3"] { try frontier.discover("http://a.test/\(path)") }
         #expect(frontier.machine.hosts[0].waitMs == 1_500)
@@ -67,7 +68,7 @@ struct ForecastTests {
         #expect(frontier.machine.hosts[0].waitMs == 6_000)
     }
 
-    @Test func `no time left is estimated at start-up, during a pause or without progress`() {
+    @Test func `a crawl's time left is not estimated at start-up, during a pause or without progress`() {
         var machine = ForecastMachine()
         #expect(machine.observed(progress(atMs: 0, done: 0, waiting: 1_000)) == nil)
         #expect(machine.observed(progress(atMs: 4_999, done: 50, waiting: 950)) == nil)
@@ -82,7 +83,7 @@ struct ForecastTests {
         #expect(machine.observed(progress(atMs: 190_000, done: 660, waiting: 340)) == .about(ms: 34_000))
     }
 
-    /// A web of 30,000 pages, of which each links to some at random; the speed changes a little.
+    /// Simulates a crawl of 30,000 randomly linked pages at a slightly varying speed.
     @Test(arguments: [1, 2, 3] as [UInt64])
     func `estimates of the time left match a simulated crawl's end`(seed: UInt64) {
         var random = SeededRandom(seed: seed)

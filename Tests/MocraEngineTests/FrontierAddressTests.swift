@@ -70,7 +70,8 @@ struct FrontierAddressTests {
 
     private static let one = InternetAddress("192.0.2.1")
 
-    @Test func `hosts at one address share its fetch limit, and unresolved hosts do not`() throws {
+    @Test
+    func `hosts on one IP address share its concurrency limit, and unresolved hosts are exempt`() throws {
         var lanes = Lanes(count: 1, fetchesMax: 2) { $0.hasPrefix("free") ? nil : Self.one }
         for host in ["a", "b", "c", "free1", "free2", "free3"] {
             try lanes.discover("http://\(host).test/", lane: 0)
@@ -86,7 +87,8 @@ struct FrontierAddressTests {
         #expect(lanes.frontiers[0].entry(last).url.host == "c.test")
     }
 
-    @Test func `a free address slot skips a blocked host and goes to the next`() throws {
+    @Test
+    func `a freed fetch slot of an IP address skips a paused host and goes to the next waiting one`() throws {
         var lanes = Lanes(count: 2, fetchesMax: 1) { _ in Self.one }
         try lanes.discover("http://a.test/", lane: 0)
         try lanes.discover("http://b.test/", lane: 0)
@@ -116,12 +118,12 @@ struct FrontierAddressTests {
         lanes.frontiers[0].fetchEnded(first, sentAt: nil)
         lanes.frontiers[0].found(host, at: InternetAddress("2001:db8::2"))
         lanes.frontiers[0].finish(first)
-        // Both have an address of their own.
+        // The two hosts now have different addresses, so both can start a fetch.
         _ = try lanes.begin(lane: 0)
         _ = try lanes.begin(lane: 0)
     }
 
-    @Test func `fetches at one address are spaced by its delay, in order of arrival`() throws {
+    @Test func `fetches to one IP address are spaced by the per-address delay, in order of arrival`() throws {
         var lanes = Lanes(count: 1, fetchesMax: 9, delayMs: 100) { $0.hasPrefix("free") ? nil : Self.one }
         for host in ["a", "b", "c", "free"] { try lanes.discover("http://\(host).test/", lane: 0) }
         var begun: [String: Int] = [:]
@@ -137,7 +139,9 @@ struct FrontierAddressTests {
     }
 
     @Test(arguments: TestSize.first(12, of: 0..<40))
-    func `a random crawl fetches every page within each address's limit`(seed: Int) throws {
+    func `a random crawl fetches every page without exceeding any IP address's concurrency limit`(seed: Int)
+        throws
+    {
         var random = RandomSource(seed: UInt64(seed))
         func number(_ below: Int) -> Int { Int(random.next() % UInt64(below)) }
         let (laneCount, addressCount, fetchesMax) = (1 + number(3), 1 + number(4), 1 + number(3))

@@ -77,7 +77,8 @@ struct Unexpected: Error, CustomStringConvertible {
 
 @Suite("Frontier machine")
 struct FrontierMachineTests {
-    @Test func `a URL is discovered once`() throws {
+    @Test
+    func `the frontier treats a URL that it has seen as a duplicate, unless dontFilter is set`() throws {
         var frontier = VirtualFrontier()
         #expect(try frontier.discover("http://a.test/1") == .queued)
         #expect(try frontier.discover("http://a.test/1") == .duplicate)
@@ -123,7 +124,7 @@ struct FrontierMachineTests {
         #expect(try frontier.crawl() == "http://a.test/low")
     }
 
-    @Test func `a host's delay is measured between the starts of its requests`() throws {
+    @Test func `a host's politeness delay is measured between the starts of its requests`() throws {
         var frontier = VirtualFrontier { $0.perHostConcurrency = 2 }
         try frontier.discover("http://a.test/1")
         try frontier.discover("http://a.test/2")
@@ -138,7 +139,7 @@ struct FrontierMachineTests {
         frontier.machine.fetchEnded(first, sentAt: nil)
     }
 
-    @Test func `after a timeout, the delay counts from when the request left`() throws {
+    @Test func `after a timeout, the politeness delay counts from when the request was sent`() throws {
         var frontier = VirtualFrontier()
         for page in 1...2 { try frontier.discover("http://a.test/\(page)") }
         let (first, _) = try frontier.fetch()
@@ -149,7 +150,8 @@ struct FrontierMachineTests {
         #expect(try frontier.fetch().1 == "http://a.test/2")
     }
 
-    @Test func `an unsent request holds back its host's next one, even after the delay`() throws {
+    @Test
+    func `a host's next request waits until the previous one is sent, even if the delay has passed`() throws {
         var frontier = VirtualFrontier { $0.perHostConcurrency = 2 }
         for page in 1...3 { try frontier.discover("http://a.test/\(page)") }
         let (first, _) = try frontier.fetch()
@@ -172,7 +174,7 @@ struct FrontierMachineTests {
         #expect(frontier.next() == .idle)
     }
 
-    @Test func `the delay counts from sending the request, not from connecting`() throws {
+    @Test func `the politeness delay counts from sending a request, not from starting to connect`() throws {
         var frontier = VirtualFrontier()
         try frontier.discover("http://a.test/1")
         try frontier.discover("http://a.test/2")
@@ -198,7 +200,7 @@ struct FrontierMachineTests {
         #expect(frontier.machine.ledger.leased == 3)
     }
 
-    @Test func `hosts without a delay take turns`() throws {
+    @Test func `hosts without a politeness delay are fetched in round-robin order`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 0 }
         for page in 1...2 {
             for host in ["a", "b", "c"] { try frontier.discover("http://\(host).test/\(page)") }
@@ -261,7 +263,7 @@ struct FrontierMachineTests {
         #expect(frontier.machine.ledger.isBalanced)
     }
 
-    @Test func `a URL that was too deep is queued when a shorter path is found`() throws {
+    @Test func `a URL beyond the depth limit is queued when it is found again within the limit`() throws {
         var frontier = VirtualFrontier { $0.maxDepth = 2 }
         #expect(try frontier.discover("http://a.test/x", depth: 3) == .filtered(.depth))
         #expect(try frontier.discover("http://a.test/x", depth: 4) == .duplicate)
@@ -271,7 +273,7 @@ struct FrontierMachineTests {
         #expect(frontier.machine.ledger.isBalanced)
     }
 
-    @Test func `a shorter path lowers a queued URL's depth`() throws {
+    @Test func `a queued URL's depth is lowered when it is found again closer to a seed`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 0 }
         try frontier.discover("http://a.test/far", depth: 5)
         try frontier.discover("http://a.test/mid", depth: 3)
@@ -286,7 +288,7 @@ struct FrontierMachineTests {
         #expect(frontier.machine.requestsHeld == 2)
     }
 
-    @Test func `an exhausted host page budget skips new URLs but allows retries`() throws {
+    @Test func `a host at its page limit has its new URLs skipped, but its retries still run`() throws {
         var frontier = VirtualFrontier {
             $0.delayMs = 0
             $0.maxPagesPerHost = 1
@@ -347,7 +349,7 @@ struct FrontierMachineTests {
         #expect(fetched == 4 + 1 && frontier.machine.skips == [.budget: 6])
     }
 
-    @Test func `hosts of one domain share its budget, over all lanes`() throws {
+    @Test func `the hosts of one domain share its page limit, across all I/O threads`() throws {
         var limits = FrontierLimits()
         limits.obeysRobots = false
         limits.delayMs = 0
@@ -383,7 +385,7 @@ struct FrontierMachineTests {
         #expect(fetched == ["example.co.uk": 5, "other.co.uk": 5, "addresses": 8])
     }
 
-    @Test func `an exhausted run budget filters new URLs but allows retries`() throws {
+    @Test func `once a run reaches its page limit, new URLs are skipped but retries still run`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 0 }
         for page in 1...3 { try frontier.discover("http://a.test/\(page)") }
         let (id, _) = try frontier.fetch()
@@ -397,7 +399,7 @@ struct FrontierMachineTests {
         #expect(frontier.machine.ledger.isBalanced)
     }
 
-    @Test func `a URL that is returned to the queue is fetched again`() throws {
+    @Test func `a URL returned to the frontier without a result is handed out again`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 0 }
         try frontier.discover("http://a.test/1")
         let (id, _) = try frontier.fetch()

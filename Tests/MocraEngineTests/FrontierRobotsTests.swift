@@ -18,7 +18,8 @@ struct FrontierRobotsTests {
         .rules(RobotsRules.parse(text.utf8.span, productToken: "mocra"))
     }
 
-    @Test func `one fetch of robots.txt goes first, and counts for the delay`() throws {
+    @Test
+    func `robots.txt is fetched once before a host's pages, and the politeness delay follows it`() throws {
         var frontier = frontier { $0.perHostConcurrency = 4 }
         try frontier.discover("http://a.test/1")
         try frontier.discover("http://a.test/2")
@@ -35,7 +36,9 @@ struct FrontierRobotsTests {
         #expect(try frontier.crawl() == "http://a.test/2")
     }
 
-    @Test func `each scheme and port has its own rules, under one delay`() throws {
+    @Test
+    func `each scheme and port of a host has its own robots.txt, but all share one politeness delay`() throws
+    {
         var frontier = frontier()
         try frontier.discover("http://a.test/1")
         try frontier.discover("http://a.test:81/1")
@@ -79,7 +82,7 @@ struct FrontierRobotsTests {
         #expect(try frontier.crawl().hasPrefix("http://a.test/"))
     }
 
-    @Test func `a port that is closed does not hold up its host`() throws {
+    @Test func `URLs on a closed port fail at once, without delaying the host's other URLs`() throws {
         var frontier = frontier { $0.delayMs = 0 }
         try frontier.discover("http://a.test/1")
         try frontier.robots(.allowAll)
@@ -113,7 +116,7 @@ struct FrontierRobotsTests {
         #expect(frontier.machine.ledger.filtered == 1)
     }
 
-    @Test func `a Crawl-delay counts from when its own request was sent`() throws {
+    @Test func `the first Crawl-delay counts from when the robots.txt request was sent`() throws {
         var frontier = frontier { $0.delayMs = 0 }
         try frontier.discover("http://a.test/1")
         let ticket = try frontier.robots()
@@ -131,7 +134,8 @@ struct FrontierRobotsTests {
         #expect(frontier.isWaiting(frontier.next(), ms: 1_000))
     }
 
-    @Test func `all URLs of a host that does not exist end with the same failure`() throws {
+    @Test
+    func `all queued URLs of a nonexistent host fail with the DNS error of its robots.txt fetch`() throws {
         var frontier = frontier()
         try frontier.discover("http://a.test/1")
         try frontier.discover("http://a.test/2")
@@ -171,7 +175,10 @@ struct FrontierRobotsTests {
         #expect(try frontier.robots().url.href == "http://a.test/robots.txt")
     }
 
-    @Test func `a robots.txt failure expires sooner than its rules would`() throws {
+    @Test
+    func `a disallow-all caused by a failed robots.txt fetch expires early, and the file is refetched`()
+        throws
+    {
         var frontier = frontier { $0.delayMs = 0 }
         try frontier.discover("http://a.test/1")
         try frontier.robots(.disallowAll)
@@ -231,7 +238,8 @@ struct FrontierRobotsAnswerTests {
     }
 
     /// Checks each status against RFC 9309 §2.3.1, after the last retry.
-    @Test(arguments: 100...999) func `each robots.txt status is read, allows or disallows`(status: Int) {
+    @Test(arguments: 100...999)
+    func `robots.txt is parsed on 2xx, disallows all on 429 or 5xx, and otherwise allows all`(status: Int) {
         let expected: OriginRobotsMachine.Step =
             switch status {
             case 200..<300: .readRules
@@ -241,7 +249,8 @@ struct FrontierRobotsAnswerTests {
         #expect(step(status, retries: 9) == expected)
     }
 
-    @Test(arguments: [429, 500, 502, 503]) func `a failed robots.txt refresh is not retried`(status: Int) {
+    @Test(arguments: [429, 500, 502, 503])
+    func `a failed refresh of an expired robots.txt is not retried at once`(status: Int) {
         var refresh = ticket
         refresh.isRefresh = true
         let answer = OriginRobotsMachine.Answer.status(status, location: nil, retryAfterMs: 7_000)
@@ -267,7 +276,7 @@ struct FrontierRobotsAnswerTests {
         #expect(machine.step(next, .status(301, location: target, retryAfterMs: nil), random: 0) == .allowAll)
     }
 
-    @Test func `a lasting robots.txt failure fails the URLs, and an unreadable file disallows`() {
+    @Test func `an unreachable robots.txt fails its host's URLs, and an undecodable one disallows them`() {
         let connect = FetchFailure(kind: .connect, message: "refused", isRetryable: true)
         var last = ticket
         last.retries = 3

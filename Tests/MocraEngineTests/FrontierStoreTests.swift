@@ -24,7 +24,9 @@ struct FrontierStoreTests {
     }
 
     @Test(arguments: [true, false])
-    func `a rediscovered URL is a duplicate even before it is stored`(isWritten: Bool) throws {
+    func `a URL found twice counts as a duplicate even before the first is written to the store`(
+        isWritten: Bool
+    ) throws {
         let frontier = try frontier()
         let found = try (0..<100).map { (candidate: try candidate($0), refusal: SkipReason?.none) }
         var batch = StoreBatch()
@@ -71,8 +73,8 @@ struct FrontierStoreTests {
         #expect(try store.rows(.frontier).count == 1 && frontier.counts.ledger.queued == 1)
     }
 
-    /// What became of it in the same batch counts, not what it was before.
-    @Test func `a URL that is completed and rediscovered in one batch is not queued again`() throws {
+    /// The URL's latest state in the batch decides, not its earlier state.
+    @Test func `a URL that is completed and found again in one write batch is not queued again`() throws {
         let frontier = try frontier()
         var batch = StoreBatch()
         let admission = try frontier.admit([(try candidate(1), nil)], parentLog: 1, &batch)

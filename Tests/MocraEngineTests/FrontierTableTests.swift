@@ -31,7 +31,9 @@ import Testing
     }
 
     @Test(arguments: [KeyLayout.flat, .sharded], TestSize.first(1, of: [UInt64(1), 2, 3]))
-    func `the frontier table matches a map with one row per URL`(layout: KeyLayout, seed: UInt64) throws {
+    func `under random operations, the stored frontier matches a map with one row per URL`(
+        layout: KeyLayout, seed: UInt64
+    ) throws {
         let store = MemoryStore()
         var (table, batch, random) = (FrontierTable(store, layout), StoreBatch(), RandomSource(seed: seed))
         var model: [FrontierKey: FrontierRow] = [:]
@@ -80,7 +82,7 @@ import Testing
         #expect(try store.rows(.frontier).isEmpty)
     }
 
-    @Test func `a damaged segment is an error or still readable, never a crash`() throws {
+    @Test func `a corrupted block of stored frontier URLs is read or refused, without a crash`() throws {
         var scratch = RowWriter()
         var segment = FrontierSegment(try row(1, host: 0, page: 1), &scratch)
         for number in UInt64(2)..<6 {
@@ -112,13 +114,13 @@ import Testing
         ("example.org", "a.b.example.org"), ("shop.co.uk", "www.shop.co.uk"),
         ("example.de", "www.example.de"),
     ])
-    func `the hosts of a domain share a shard`(domain: String, host: String) {
+    func `a domain and its subdomains map to the same store shard`(domain: String, host: String) {
         let keys = [domain, host].map { KeyLayout.sharded.hostKey($0[...]) }
         #expect(keys[0] >> 56 == keys[1] >> 56 && keys[0] != keys[1])
     }
 
     @Test(arguments: ["dN.org", "dN.co.uk", "10.N.0.1", "hostN", "dN.org."])
-    func `domains spread over the shards`(pattern: String) {
+    func `different domains are spread over many store shards`(pattern: String) {
         let keys = (0..<200).map { KeyLayout.sharded.hostKey(pattern.replacing("N", with: "\($0)")[...]) }
         #expect(Set(keys.map { $0 >> 56 }).count > 100)
     }

@@ -29,17 +29,17 @@ struct FrontierWindowTests {
         FrontierKey(host: host, order: 0, depth: depth, sequence: sequence)
     }
 
-    @Test func `a host's URL buffer overflows to disk, and refills when it is half empty`() {
+    @Test func `a host's in-memory URL buffer overflows to disk, and refills when it is half empty`() {
         let machine = Windows(budget: 16)
         for sequence in 1...16 as ClosedRange<UInt64> { #expect(machine.found(key(sequence))) }
         #expect(!machine.found(key(17)) && !machine.found(key(18)))
         for sequence in 1...7 as ClosedRange<UInt64> { #expect(machine.settled(key(sequence)).isEmpty) }
         #expect(machine.settled(key(8)) == [.init(host: 1, from: key(17), count: 16)])
-        // One reading at a time.
+        // Only one read from disk is in flight at a time.
         #expect(machine.settled(key(9)).isEmpty)
         #expect(machine.read([key(17), key(18)], host: 1, next: nil) == [true, true])
         #expect(machine.more(1).isEmpty && machine.heldCount == 9)
-        // Everything is in memory again, so that a new one goes there too.
+        // All URLs are in memory again, so a new URL is buffered too.
         #expect(machine.found(key(19)))
     }
 
@@ -70,7 +70,7 @@ struct FrontierWindowTests {
         for sequence in 1...16 as ClosedRange<UInt64> { readings += machine.waits(key(sequence)) }
         #expect(readings == [.init(host: 1, from: key(17), count: 16)])
         #expect(machine.read([key(17)], host: 1, next: nil) == [true] && machine.heldCount == 17)
-        // More than there are places do take them.
+        // Beyond a limit, URLs scheduled for later do use up the buffer's capacity.
         for sequence in 18...32 as ClosedRange<UInt64> { #expect(machine.found(key(sequence))) }
         for sequence in 17...32 as ClosedRange<UInt64> { #expect(machine.waits(key(sequence)).isEmpty) }
         #expect(!machine.found(key(33)))
@@ -82,12 +82,12 @@ struct FrontierWindowTests {
         for sequence in 1...16 as ClosedRange<UInt64> { _ = machine.found(key(sequence, depth: 5)) }
         _ = machine.found(key(17, depth: 5))
         for sequence in 1...8 as ClosedRange<UInt64> { _ = machine.settled(key(sequence, depth: 5)) }
-        // Room was made, so these come into memory; then one that does not.
+        // The buffer has space for eight URLs, and the ninth stays on disk.
         for sequence in 20...27 as ClosedRange<UInt64> { #expect(machine.found(key(sequence, depth: 4))) }
         #expect(!machine.found(key(28, depth: 4)))
         #expect(machine.read([key(17, depth: 5)], host: 1, next: nil) == [true])
         #expect(machine.more(1).isEmpty)
-        // The tail stands where the last one was left out.
+        // The next read starts at the first URL that stayed on disk.
         #expect(!machine.found(key(29, depth: 4)))
         var reading: FrontierWindowMachine.Reading?
         for sequence in 9...17 as ClosedRange<UInt64> {
@@ -98,13 +98,13 @@ struct FrontierWindowTests {
 
     @Test func `when frontier memory is full, hosts take turns to load URLs from disk`() {
         let machine = Windows(budget: 32)
-        // Each host has forty URLs, of which sixteen may be in memory: four hosts fill what there is.
+        // Each host has forty URLs and may buffer sixteen, so four hosts fill the memory.
         for host in 1...10 as ClosedRange<UInt64> {
             for row in 0..<40 as Range<UInt64> { _ = machine.found(key(host * 100 + row, host: host)) }
         }
         #expect(machine.heldCount == 64)
         var readings: [FrontierWindowMachine.Reading] = []
-        // A host that has used up what it had goes behind those that have had nothing.
+        // A host that has emptied its buffer waits behind the hosts that have loaded no URLs.
         for host in [1, 2] as [UInt64] {
             for row in 0..<16 as Range<UInt64> {
                 readings += machine.settled(key(host * 100 + row, host: host))

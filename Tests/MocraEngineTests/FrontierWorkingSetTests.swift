@@ -168,7 +168,7 @@ private struct BroadCrawl {
 
 @Suite("Frontier: working set")
 struct FrontierWorkingSetTests {
-    @Test func `waiting for a module's rate limit does not activate ever more hosts`() throws {
+    @Test func `a crawl that waits for its module's rate limit does not keep activating more hosts`() throws {
         var crawl = try BroadCrawl(hosts: 5_000)
         crawl.pace = ModulePace(rate: 50)
         crawl.frontier.hasOneModule = true
@@ -177,7 +177,9 @@ struct FrontierWorkingSetTests {
     }
 
     @Test(arguments: [(100, false), (200, false), (100, true)])
-    func `a slow sink is kept busy over few connections`(rate: Int, waitsForEachPage: Bool) throws {
+    func `a broad crawl behind a slow sink keeps the sink busy and opens few connections`(
+        rate: Int, waitsForEachPage: Bool
+    ) throws {
         var crawl = try BroadCrawl(hosts: 5_000)
         crawl.waitsForEachPage = waitsForEachPage
         (crawl.pagesPerSecond, crawl.idleMs) = (1_000, 5_000)
@@ -191,7 +193,7 @@ struct FrontierWorkingSetTests {
         #expect(crawl.connections - connections <= (crawl.pages.count - pages) / 10)
     }
 
-    @Test func `a crawl regains its speed when its sink does`() throws {
+    @Test func `a crawl slowed by its sink regains its speed when the sink recovers`() throws {
         var crawl = try BroadCrawl(hosts: 5_000)
         (crawl.pagesPerSecond, crawl.sinkPagesPerSecond) = (1_000, 50)
         try crawl.run(seconds: 80)
@@ -200,7 +202,7 @@ struct FrontierWorkingSetTests {
         #expect(crawl.delivered.suffix(3).allSatisfy { $0 >= 900 }, "\(crawl.delivered)")
     }
 
-    @Test func `a crawl regains its speed after a pause, which is not taken for a slow sink`() throws {
+    @Test func `a paused crawl regains its speed, and does not mistake the pause for a slow sink`() throws {
         var crawl = try BroadCrawl(hosts: 2_000)
         crawl.pagesPerSecond = 600
         try crawl.run(seconds: 6)
@@ -210,7 +212,9 @@ struct FrontierWorkingSetTests {
         #expect(crawl.pages.count - pages >= 5 * 550)
     }
 
-    @Test func `a broad crawl reuses connections at the throughput of round robin`() throws {
+    @Test
+    func `a broad crawl reuses connections without losing throughput against round-robin scheduling`() throws
+    {
         var crawl = try BroadCrawl(hosts: 2_000)
         var roundRobin = try BroadCrawl(hosts: 2_000, hasWorkingSet: false)
         try crawl.run(seconds: 30)
@@ -229,7 +233,7 @@ struct FrontierWorkingSetTests {
         #expect(crawl.pages == roundRobin.pages)
     }
 
-    @Test func `dead hosts and long delays do not lower throughput`() throws {
+    @Test func `dead hosts and hosts with long delays do not lower a broad crawl's throughput`() throws {
         var crawl = try BroadCrawl(hosts: 2_000)
         crawl.isDelayed = { $0 % 2 == 0 }
         crawl.isDead = { $0 % 20 == 1 }
@@ -246,8 +250,9 @@ struct FrontierWorkingSetTests {
         #expect(crawl.frontier.workingSet.memberCount > BroadCrawl.poolSize)
     }
 
-    /// The bound that docs/limits.md states.
-    @Test(arguments: 1...3) func `a waiting host is crawled before any other host gets a second turn`(
+    /// Checks the fairness bound that docs/limits.md states.
+    @Test(arguments: 1...3)
+    func `a host waiting to become active is crawled before any other host gets a second time slice`(
         seed: Int
     ) {
         let hosts = 150
@@ -285,7 +290,8 @@ struct FrontierWorkingSetTests {
         #expect(admissions > hosts && fetches.allSatisfy { $0 >= WorkingSetMachine.visitPages })
     }
 
-    @Test func `a newly active host fetches its top-priority URL, and a dropped host stops waiting`() throws {
+    @Test
+    func `a host's first fetch is its top-priority URL, and a dropped host leaves the wait list`() throws {
         var frontier = VirtualFrontier {
             $0.poolSize = 256
             $0.delayMs = 0
@@ -311,7 +317,7 @@ struct FrontierWorkingSetTests {
         #expect(PoolSize.automatic(loops: loops, descriptors: files, memoryBytes: mib << 20) == size)
     }
 
-    @Test func `a configured pool size holds, even if it is the fetcher's default`() throws {
+    @Test func `an explicit pool_size is kept, even if it equals the fetcher's default`() throws {
         var configuration = EngineConfiguration()
         #expect(configuration.download.poolSize == nil)
         try configuration.set("download_config.pool_size", "1024")
@@ -322,7 +328,10 @@ struct FrontierWorkingSetTests {
         #expect(configuration.download.poolSize == 7)
     }
 
-    @Test func `a timeout in the pool's queue costs no retry, and one at the server does`() async throws {
+    @Test
+    func `a timeout while waiting for a pooled connection is a local error, unlike one at the server`()
+        async throws
+    {
         let origin = try ScriptedOrigin { _ in [.pause(ms: 600_000)] }
         var configuration = FetchConfiguration()
         (configuration.poolSize, configuration.addressPolicy) = (1, .any)

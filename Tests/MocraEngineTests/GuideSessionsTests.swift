@@ -90,7 +90,7 @@ struct GuideSessionsTests {
         return (try await engine.run(), sink.lines)
     }
 
-    @Test func `the spider logs in, and reads what members see`() async throws {
+    @Test func `the sessions guide's spider logs in and crawls members-only pages`() async throws {
         let crawled = try await crawl(password: "sé cret+")
         #expect(crawled.summary.outcome == .completed)
         #expect(

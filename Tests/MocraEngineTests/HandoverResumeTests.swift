@@ -22,14 +22,16 @@ struct HandoverResumeTests {
         return reads.filter { !$0.isEmpty }
     }
 
-    @Test func afterAShardHandoverTheLastOwnersHostsLoadFirstThenGrowingBatches() {
+    @Test("after a shard changes nodes, its active hosts are loaded first, then others in growing batches")
+    func afterAShardHandoverTheLastOwnersHostsLoadFirstThenGrowingBatches() {
         let reads = reads(beginningWith: [900, 7, 900])
         #expect(reads.first == [900, 7])
         #expect(reads.map(\.count) == [2, 34, 68, 136, 272, 488])
         #expect(reads.joined().sorted() == Array(1...1_000))
     }
 
-    @Test func aResumeWithoutAShardHandoverLoadsAllHostsAtOnce() {
+    @Test("a resume on the node that already owned the shard loads all hosts in one batch")
+    func aResumeWithoutAShardHandoverLoadsAllHostsAtOnce() {
         #expect(reads(beginningWith: []) == [Array(1...1_000)])
     }
 }

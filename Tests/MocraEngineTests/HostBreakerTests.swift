@@ -25,7 +25,7 @@ struct HostBreakerTests {
         return rest
     }
 
-    @Test func `five failed URLs in a row open the breaker, and a response resets the count`() {
+    @Test func `five failed URLs in a row open a host's circuit breaker, and a response resets the count`() {
         var breaker = HostBreakerMachine()
         #expect(fail(&breaker, 4, at: start) == nil)
         breaker.answered(startedAt: start)
@@ -35,14 +35,14 @@ struct HostBreakerTests {
         #expect(breaker.isTrying)
     }
 
-    @Test func `retries of a few bad pages do not open the breaker`() {
+    @Test func `retries of a few bad pages do not open a host's circuit breaker`() {
         var breaker = HostBreakerMachine()
         #expect(fail(&breaker, 4, at: start) == nil)
         #expect(fail(&breaker, 50, isFirst: false, at: start) == nil)
         #expect(!breaker.isTrying)
     }
 
-    @Test func `the breaker ignores fetches that began before its pause`() {
+    @Test func `a host's circuit breaker ignores the results of fetches that began before it opened`() {
         var breaker = HostBreakerMachine()
         let opened = start.advanced(byMs: 500)
         for _ in 0..<5 { _ = breaker.failed(silence, startedAt: start, isFirst: true, at: opened) }
@@ -54,7 +54,7 @@ struct HostBreakerTests {
         #expect(!breaker.isTrying)
     }
 
-    @Test func `breaker pauses double, and a failure after the last fails the host for an hour`() {
+    @Test func `a host's circuit breaker doubles each pause, and after the fifth abandons it for an hour`() {
         var breaker = HostBreakerMachine()
         var now = start
         var rests: [Int] = []
@@ -69,19 +69,19 @@ struct HostBreakerTests {
         #expect(breaker.loss(at: now.advanced(byMs: 3_599_999))?.kind == .timeoutConnect)
         now = now.advanced(byMs: 3_600_000)
         #expect(breaker.loss(at: now) == nil)
-        // One more try is all it gets then.
+        // After the hour, a single failure abandons the host again.
         #expect(fail(&breaker, isFirst: false, at: now) == nil)
         #expect(breaker.loss(at: now) != nil)
     }
 
-    @Test func `a host fails after an hour of only rate-limit responses`() {
+    @Test func `a host is abandoned after an hour of only 429 responses`() {
         var breaker = HostBreakerMachine()
         let end = start.advanced(byMs: 3_600_000)
         for _ in 0..<50 { breaker.refused(refusal, startedAt: start, at: start) }
         #expect(!breaker.isLost && !breaker.isTrying)
         breaker.refused(refusal, startedAt: end, at: end)
         #expect(breaker.loss(at: end)?.kind == .http429)
-        // An answer between them begins the hour anew, and a few of them are nothing.
+        // A successful response restarts the hour, and a few 429s after it do not abandon the host.
         breaker = HostBreakerMachine()
         for _ in 0..<50 { breaker.refused(refusal, startedAt: start, at: start) }
         breaker.answered(startedAt: start)
@@ -94,7 +94,7 @@ struct HostBreakerTests {
         (.dns, false, false), (.timeoutConnect, true, true), (.timeoutFirstByte, true, true),
         (.timeoutTotal, true, true), (.reset, true, false), (.tls, true, false), (.slow, true, false),
         (.internal, true, false), (.cancelled, false, false),
-    ]) func `only connection failures and timeouts count towards the breaker`(
+    ]) func `only connection failures and timeouts count towards a host's circuit breaker`(
         kind: FetchErrorKind, isRetryable: Bool, counts: Bool
     ) {
         let failure = FetchFailure(
@@ -161,7 +161,7 @@ struct HostBreakerTests {
         }
     }
 
-    @Test func `ten thousand URLs of a dead host take ten time-outs, not ten thousand`() throws {
+    @Test func `a dead host with 10,000 queued URLs is abandoned after ten timeouts`() throws {
         var crawl = try VirtualCrawl(pages: 10_000) { _, _ in false }
         let begun = crawl.frontier.now
         crawl.run()
@@ -169,7 +169,7 @@ struct HostBreakerTests {
         #expect(crawl.failed == ["the host was abandoned after 5 backoff periods: no connection": 10_000])
         #expect(begun.milliseconds(to: crawl.frontier.now) < 400_000)
         #expect(crawl.frontier.machine.ledger.done == 10_000 && crawl.frontier.machine.requestsHeld == 0)
-        // What is found now ends at once; an hour later it tries again.
+        // A newly found URL fails at once. After an hour, the host is tried again.
         try crawl.frontier.discover("http://a.test/new")
         guard case .fail = crawl.frontier.next() else { throw Unexpected(action: crawl.frontier.next()) }
         crawl.frontier.advance(ms: 3_600_000)
@@ -177,7 +177,7 @@ struct HostBreakerTests {
         #expect(try crawl.frontier.fetch().url == "http://a.test/newer")
     }
 
-    @Test func `a host that answers 429 for ever does not hold a crawl for ever`() throws {
+    @Test func `a host that always returns 429 is abandoned after an hour, and its URLs fail`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 1_000 }
         for page in 0..<10_000 { try frontier.discover("http://a.test/\(page)") }
         let begun = frontier.now
@@ -201,7 +201,9 @@ struct HostBreakerTests {
         #expect(begun.milliseconds(to: frontier.now) < 3_700_000)
     }
 
-    @Test func `a host that comes back gets all its pages fetched, and none used up its retries`() throws {
+    @Test
+    func `all pages of a host that recovers from an outage are fetched, with at most one retry each`() throws
+    {
         let back = LoopInstant(nanoseconds: 90_000_000_000)
         var crawl = try VirtualCrawl(pages: 500) { _, now in now >= back }
         crawl.run()
@@ -209,14 +211,14 @@ struct HostBreakerTests {
         #expect(crawl.fetches < 510 && crawl.retriesMax == 1)
     }
 
-    @Test func `a part of a site that hangs does not take the rest with it`() throws {
+    @Test func `a site's working pages are all fetched even if a third of its pages hang`() throws {
         var crawl = try VirtualCrawl(pages: 300) { url, _ in url.count > "http://a.test/99".count }
         crawl.run()
         #expect(crawl.done == 200)
         #expect(crawl.failed.values.reduce(0, +) == 100)
     }
 
-    @Test func `a closed port does not fail the host's other port`() throws {
+    @Test func `failures on a host's closed port do not fail the URLs on its other port`() throws {
         var crawl = try VirtualCrawl("http://a.test:81", pages: 50) { url, _ in !url.contains(":81") }
         for page in 0..<50 { try crawl.frontier.discover("http://a.test/\(page)") }
         crawl.run()
@@ -224,7 +226,8 @@ struct HostBreakerTests {
         #expect(crawl.failed.values.reduce(0, +) == 50)
     }
 
-    @Test func `a host being probed gets one fetch at a time, while other hosts continue`() throws {
+    @Test
+    func `a host with a half-open circuit breaker gets one fetch at a time, while others continue`() throws {
         var frontier = VirtualFrontier {
             $0.delayMs = 0
             $0.perHostConcurrency = 5

@@ -23,7 +23,7 @@ struct HostOrderTests {
     @Test("a host that an operator blocks is not fetched until the block is lifted")
     func block() throws {
         var frontier = VirtualFrontier { $0.delayMs = 0 }
-        // Before any URL of it is found.
+        // The host is blocked before any of its URLs is found.
         frontier.machine.order(
             FrontierOrder(blockedUntil: frontier.now.advanced(byMs: 60_000)), host: "a.test")
         try frontier.discover("http://a.test/")
@@ -34,7 +34,7 @@ struct HostOrderTests {
         #expect(try frontier.crawl() == "http://a.test/")
     }
 
-    @Test("a dropped host gets no request, even for robots.txt, and its URLs are filtered")
+    @Test("a host that an operator drops gets no request, even for robots.txt, and its URLs are skipped")
     func drop() throws {
         var frontier = VirtualFrontier {
             $0.obeysRobots = true

@@ -121,7 +121,9 @@ private struct PagingModel {
 @Suite("Frontier: hosts on disk", .timeLimit(.minutes(10)))
 struct HostPagingTests {
     @Test(arguments: TestSize.first(1, of: 1...4))
-    func `the cursor finds every URL once, with a bounded number of hosts`(seed: Int) {
+    func `paging hosts in from disk visits every URL once, with a bounded number of hosts in memory`(
+        seed: Int
+    ) {
         var model = PagingModel(seed: seed)
         for host in 0..<PagingModel.hosts { model.find(on: host) }
         var hostsMax = 0
@@ -148,7 +150,8 @@ struct HostPagingTests {
         return frontier
     }
 
-    @Test func `a host is evicted only after its delay, or with its block to persist`() throws {
+    @Test
+    func `a host is evicted from memory only after its delay, or with its pause saved for later`() throws {
         var frontier = try frontier(["http://a.test/", "http://b.test/"])
         #expect(!frontier.machine.hasExcessHosts)
         _ = try frontier.crawl()
@@ -166,7 +169,8 @@ struct HostPagingTests {
         #expect(frontier.machine.hostIndex(of: try WebURL("http://c.test/")) < 2)
     }
 
-    @Test func `a member with a long block gives its memory back at once`() throws {
+    @Test
+    func `an active host that is paused for a long time has its URLs unloaded from memory at once`() throws {
         var frontier = try frontier(["http://a.test/1", "http://a.test/2"])
         frontier.machine.block(
             hostOf: try WebURL("http://a.test/"), until: frontier.now.advanced(byMs: 900_000))
@@ -180,7 +184,7 @@ struct HostPagingTests {
         #expect(frontier.machine.requestsHeld == 0 && frontier.machine.ledger.isBalanced)
     }
 
-    @Test func `a member with a short block stays until its visit is over`() throws {
+    @Test func `an active host that is paused briefly stays in memory until its time slice ends`() throws {
         var frontier = try frontier(["http://a.test/1"])
         frontier.machine.workingSet.hasHostsOnDisk = true
         let start = frontier.now
@@ -193,7 +197,7 @@ struct HostPagingTests {
         #expect(start.milliseconds(to: frontier.now) == WorkingSetMachine.visitMs)
     }
 
-    @Test func `an address is forgotten once no host refers to it`() throws {
+    @Test func `an IP address's limiter is freed once no host refers to it`() throws {
         let places = AddressLimiters(fetchesMax: 1)
         func place(_ number: Int) throws -> AddressSlots {
             let address = try #require(InternetAddress("10.0.\(number / 256).\(number % 256)"))
@@ -267,7 +271,8 @@ struct HostPagingTests {
         #expect(hostsMax <= lanes * 400)
     }
 
-    @Test func `a host's budget and Crawl-delay survive its eviction`() async throws {
+    @Test
+    func `a host's page limit and Crawl-delay still apply after it is evicted from memory`() async throws {
         let site = web()
         for host in Self.longHosts..<60 {
             site.set("http://h\(host).test/robots.txt", .text("User-agent: *\nCrawl-delay: 0.3\n"))

@@ -36,21 +36,22 @@ struct InterruptedMigrationTests {
         _ = try BackupArchive.restore(archive, to: folder.file("restored"))
     }
 
-    @Test("a backup made after an interrupted migration can be restored")
+    @Test("a backup made after an interrupted store migration can be restored")
     func itsBackupCanBeRestored() throws {
         try backUpAndRestore()
         let store = try RocksDBStore.openReadOnly(path: folder.file("restored/runs/old/store"))
         #expect(try store.value(.seen, [1]) == [2])
     }
 
-    @Test func aRestoreRefusesAnEmptyStoreThatShouldHaveARun() throws {
+    @Test("a restore refuses a backup in which a run has items but an empty store")
+    func aRestoreRefusesAnEmptyStoreThatShouldHaveARun() throws {
         try StoreDirectory(folder.file("data/runs/new")).make()
         try folder.write("data/runs/new/items.jsonl", "{}\n")
         let error = #expect(throws: StoreError.self) { try backUpAndRestore() }
         #expect(error?.description.contains("it is empty") == true)
     }
 
-    @Test("verification distinguishes an empty database from another program's")
+    @Test("store verification distinguishes an empty database from another program's")
     func onlyADatabaseWithRowsIsAnotherPrograms() throws {
         try makeDatabaseWithoutMeta(folder.file("other"), hasRow: true)
         let reasons = ["data/shared/store": "it is empty", "other": "it is another program's database"]
@@ -61,7 +62,8 @@ struct InterruptedMigrationTests {
         }
     }
 
-    @Test func preallocatedSpaceDoesNotCountAsData() throws {
+    @Test("a store migration's size estimate ignores space preallocated for the write-ahead log")
+    func preallocatedSpaceDoesNotCountAsData() throws {
         let migration = StoreMigration(dataDirectory: folder.file("data"))
         let before = try migration.pendingRuns().map(\.bytes)
         // The log of an open store has its preallocation, as after a crash.

@@ -21,7 +21,7 @@ struct LeaseFileTests {
         file.remains(of: owner).marks.map(LeaseMark.init)
     }
 
-    @Test func `records of in-progress work survive crashes until their own run resumes`() throws {
+    @Test func `a run's crash records of work in progress are kept until that run resumes`() throws {
         let file = try LeaseFile(path: folder.file("a"))
         var leases = [first, second].map { ModuleLeases(LeaseBoard(file, owner: $0)) }
         for task: UInt64 in 0..<200 { #expect(leases[0].take(.task(task)) != nil) }
@@ -40,7 +40,7 @@ struct LeaseFileTests {
         #expect(last.remains(of: second).epoch == epoch && last.remains(of: first).epoch > epoch)
     }
 
-    @Test func `a run that ends frees its slots in the lease file`() throws {
+    @Test func `a finished run frees its slots in the file that records work in progress`() throws {
         let file = try LeaseFile(path: folder.file("a"))
         for run: UInt64 in 1...1_000 {
             var leases = ModuleLeases(LeaseBoard(file, owner: .init(high: run)))
@@ -49,7 +49,8 @@ struct LeaseFileTests {
         #expect(try afterCrash(of: "a").remains(of: .init(high: 1_000)).epoch == 0)
     }
 
-    @Test func `a lease file from an earlier version keeps its epoch and in-progress work`() throws {
+    @Test
+    func `an earlier version's crash-recovery file is read with its records of work in progress`() throws {
         let board = LeaseBoard(try LeaseFile(path: folder.file("a")), owner: .init())
         board.set(try #require(board.newSlot()), LeaseMark.task(5).bytes)
         var bytes = try withExtendedLifetime(board) { try #require(try OwnedFile.read(folder.file("a"))) }

@@ -53,7 +53,7 @@ import Testing
         #expect(found > 0)
     }
 
-    @Test("a request's internal state is stored with it, apart from its meta values")
+    @Test("a request's session and search state is stored with it, separately from its user metadata")
     func workIsStoredWithItsRequestButIsNotMeta() throws {
         var request: Request = "http://shop.test/results"
         request.meta = ["term": "tea"]

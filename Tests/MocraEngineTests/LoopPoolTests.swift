@@ -40,7 +40,8 @@ struct LoopPoolTests {
         #expect(await pool.statistics().isEmpty)
     }
 
-    @Test func aFreedFetchSlotGoesToTheRunWithTheFewestFetchesInFlight() {
+    @Test("a freed fetch slot goes to the waiting run that has the fewest fetches in flight")
+    func aFreedFetchSlotGoesToTheRunWithTheFewestFetchesInFlight() {
         var machine = FetchShareMachine(capacity: 8)
         #expect((0..<9).count { _ in machine.start(1) } == 8)
         // The second run may take half of the reserve. The rest is for runs with nothing in flight.
@@ -57,7 +58,7 @@ struct LoopPoolTests {
     @Test func aCancelledFetchStopsWaitingForASlotAndTheNextOneGetsIt() async {
         let limiter = FetchLimiter(FetchShareMachine(capacity: 1))
         #expect(await limiter.acquire(for: 1))
-        // The reserve.
+        // This fetch uses the slot reserved for a run with nothing in flight.
         #expect(await limiter.acquire(for: 4))
         let (cancelled, served) = (
             Task { await limiter.acquire(for: 2) }, Task { await limiter.acquire(for: 3) }

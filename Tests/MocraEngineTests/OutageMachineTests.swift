@@ -102,7 +102,9 @@ private func witness(_ host: String, _ address: String? = nil) -> OutageMachine.
 @Suite("Outages")
 struct OutageMachineTests {
     @Test(arguments: [0, 3_000], [false, true])
-    func `a local network outage counts no failure against a live host`(startMs: Int, rejects: Bool) {
+    func `fetches that fail during a local network outage are not counted against live hosts`(
+        startMs: Int, rejects: Bool
+    ) {
         for seed in TestSize.first(1, of: 1...3 as ClosedRange<UInt64>) {
             var simulation = Simulation(seed: seed, deadShare: 0.1, rejects: rejects) {
                 (startMs..<startMs + 60_000).contains($0)
@@ -134,7 +136,7 @@ struct OutageMachineTests {
         #expect(simulation.checks * 5 < simulation.charges.reduce(0, +), "failures share their checks")
     }
 
-    @Test func `a site is blamed for a failure only once a fetch that began later succeeds`() {
+    @Test func `a failure is blamed on the site, not the network, only once a later fetch succeeds`() {
         var machine = OutageMachine()
         machine.worked(startedAt: at(900), at: at(1_100))
         #expect(machine.verdict(startedAt: at(0), failedAt: at(1_000), at: at(1_100)) == .check)
@@ -144,7 +146,9 @@ struct OutageMachineTests {
         #expect(machine.verdict(startedAt: at(0), failedAt: at(1_000), at: at(1_400)) == .theirs)
     }
 
-    @Test func `connectivity checks rotate among sites at addresses other than the failed one`() throws {
+    @Test
+    func `network connectivity checks rotate among known sites at other IPs than the one that failed`() throws
+    {
         var machine = OutageMachine()
         for number in 1...5 { machine.add(witness("site\(number).test", "192.0.2.\(number)")) }
         machine.add(witness("parked.test", "192.0.2.5"))

@@ -11,7 +11,7 @@ struct PageContentTests {
         return Response(FixturePage(url, headers: [HeaderField("Content-Type", type)], body: body))
     }
 
-    @Test("a page's content is its main text as Markdown, with its metadata")
+    @Test("a page's content() returns its main text as Markdown, with its metadata")
     func mainContentAndMetadata() async throws {
         let html = """
             <html lang=en><meta property=og:image content=/bee.png><nav><a href=/>Home</a></nav>
@@ -27,7 +27,8 @@ struct PageContentTests {
         #expect(whole.body.hasPrefix("Home") && whole.body.hasSuffix("Imprint"))
     }
 
-    @Test func plainTextIsDecodedAndEscaped() async throws {
+    @Test("a text/plain page's content is decoded by its charset, and escaped in HTML output")
+    func plainTextIsDecodedAndEscaped() async throws {
         let page = try response("text/plain; charset=iso-8859-1", [0xE9, 0x3C])
         let (markdown, html) = (try await page.content(.markdown), try await page.content(.html))
         #expect(markdown.body == "é<")

@@ -94,14 +94,14 @@ import Testing
         #expect(request.hasSuffix(" " + expected), "\(request)")
     }
 
-    @Test("a form whose nested options multiply the page's text is refused")
+    @Test("form extraction fails as too costly if nested <option> tags repeat a huge text")
     func texts() throws {
         let options = String(repeating: "<option selected><div>", count: 300)
         let html = "<form><select multiple name=a>" + options + String(repeating: "x", count: 1_000_000)
         #expect(throws: ExtractionError.tooCostly(selector: "form")) { try sent(html) }
     }
 
-    @Test("given values replace a form's fields in place, and new fields are appended")
+    @Test("values given for a form submission replace its fields in place, and new fields are appended")
     func values() throws {
         let html =
             "<form id=one method=post><input name=token value=t><input name=user value=x><input name=keep "

@@ -40,7 +40,9 @@ import Testing
     }
 
     @Test(arguments: bases)
-    func `a plain reference has the fingerprint of its parsed URL`(base: String) throws {
+    func `a link's fingerprint from the fast path equals the fingerprint of its fully parsed URL`(
+        base: String
+    ) throws {
         let base = try WebURL(base)
         var random = RandomSource(seed: 23)
         var plain = 0
@@ -59,7 +61,9 @@ import Testing
     }
 
     @Test(arguments: ["a.html", "../../b/c.html#x(y)", "/d", "#top", "", "./e", "https://a.test/f"])
-    func `common link forms take the fast path for fingerprints`(text: String) throws {
+    func `common forms of href are fingerprinted by the fast path, without full URL parsing`(text: String)
+        throws
+    {
         #expect(compareWithParser(Array(text.utf8), base: try WebURL("https://a.test/x/y/z.html")))
     }
 
@@ -75,7 +79,7 @@ import Testing
         #expect(links.leavesBase && links[2].url.href == "http://a.test/x#c")
     }
 
-    @Test func `any number of parent segments resolves like the parser does`() throws {
+    @Test func `the fast link resolver and the URL parser agree on any number of ../ segments`() throws {
         let base = try WebURL("http://a.test/" + String(repeating: "d/", count: 14) + "page")
         for count in 0..<18 {
             let text = Array((String(repeating: "../", count: count) + "x").utf8)
@@ -83,12 +87,15 @@ import Testing
         }
     }
 
-    @Test func `a link is dropped if its base's credentials make it too long`() throws {
+    @Test
+    func `a relative link is dropped if the credentials in its base URL make it exceed the length limit`()
+        throws
+    {
         let base = try WebURL("http://\(String(repeating: "u", count: 65_400))@a.test/")
         #expect(links([UInt8](repeating: 0x61, count: 300), base: base).isEmpty)
     }
 
-    @Test func `the seen cache keeps its entries while it grows, and the smallest depth`() {
+    @Test func `the seen-URL cache keeps its entries as it grows, and remembers each URL's lowest depth`() {
         var cache = SeenCache(bytesMax: 1 << 20)
         let identities = (0..<5_000).map { URLFingerprint(Array("\($0)".utf8).span) }
         #expect(identities.allSatisfy { cache.record($0, depth: 7) == nil })

@@ -57,7 +57,8 @@ import Testing
     }
 
     @Test(arguments: [KeyLayout.flat, .sharded], [1, 2, 3, 8, 61])
-    func `a host's name and its key give the same lane`(layout: KeyLayout, count: Int) {
+    func `a host maps to the same I/O thread by its name and by its store key`(layout: KeyLayout, count: Int)
+    {
         let names = (0..<2_000).map { "www\($0).example.org"[...] }
         let lanes = names.map { KeyLayout.lane(ofHost: $0, count: count) }
         #expect(lanes == names.map { layout.lane(ofHostKey: layout.hostKey($0), count: count) })
@@ -65,7 +66,9 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func `links for another partition are admitted once`(crashes: Bool) async throws {
+    func `links sent to another store partition are queued once, with or without a crash`(crashes: Bool)
+        async throws
+    {
         let (first, second) = try await partitions()
         let other = "http://\(host(inLane: 1))"
         let due = WallClockInstant(milliseconds: 1_900_000_000_000)
@@ -98,7 +101,8 @@ import Testing
         }
     }
 
-    @Test func `inputs of a workflow join survive a crash while they move between partitions`() async throws {
+    @Test
+    func `the inputs of a join step survive a crash while they move between store partitions`() async throws {
         let (_, second) = try await partitions()
         let parts = [1, 2].map {
             JoinPart(node: 2, from: 0, rule: .count(2), key: "k", value: [UInt8($0)], depth: $0)
@@ -113,7 +117,10 @@ import Testing
             tasks.filter { $0.task.node == 2 }.map { [$0.task.depth, Int($0.task.parentLog)] } == [[2, 3]])
     }
 
-    @Test func `a link in transit to a removed step is queued for dead-lettering`() async throws {
+    @Test
+    func `a link between store partitions is recovered after a crash, even if its step was removed`()
+        async throws
+    {
         let (first, _) = try await partitions()
         _ = try first.frontier.admit([try link("http://\(host(inLane: 1))/")], parentLog: 1, &first.batch)
         try first.write()
@@ -126,7 +133,8 @@ import Testing
         #expect(frontier.counts.ledger.queued == 1 && frontier.counts.ledger.isBalanced)
     }
 
-    @Test func `two partitions that find one idempotency key queue it once`() async throws {
+    @Test
+    func `a request that two store partitions find with one idempotency key is queued once`() async throws {
         let (first, second) = try await partitions()
         let links = try [0, 1].map { try link("http://\(host(inLane: $0))/") { $0.idempotencyKey = "one" } }
         #expect(try first.frontier.admit([links[0]], parentLog: 1, &first.batch).newCount == 1)
@@ -141,7 +149,8 @@ import Testing
         #expect(ledger.queued == 1 && ledger.duplicates == 1)
     }
 
-    @Test func `a request that one partition filtered and another accepts counts once`() async throws {
+    @Test
+    func `a request that one store partition filters and another queues is counted once`() async throws {
         let (first, second) = try await partitions()
         let refused = try link("http://\(host(inLane: 0))/", refusal: .depth) { $0.idempotencyKey = "one" }
         _ = try first.frontier.admit([refused], parentLog: 1, &first.batch)
@@ -153,7 +162,7 @@ import Testing
         #expect(ledger.discovered == 1 && ledger.queued == 1 && ledger.filtered == 0)
     }
 
-    @Test func `the warnings of all partitions add up across restarts`() async throws {
+    @Test func `crawl warnings from all store partitions add up across restarts`() async throws {
         for round in 1...3 {
             let (first, second) = try await partitions()
             for partition in [first, second] {
@@ -164,7 +173,8 @@ import Testing
         }
     }
 
-    @Test func `a damaged transfer row is an error and never a crash`() async throws {
+    @Test
+    func `a corrupted record of links between store partitions gives an error, not a crash`() async throws {
         let frontier = try await open()
         let links = try (0..<4).map { try link("http://a.test/\($0)", refusal: $0 == 2 ? .depth : nil) }
         let part = JoinPart(node: 1, from: 0, rule: .all, senders: [0, 2], key: "k", value: [1], depth: 1)
@@ -189,7 +199,7 @@ import Testing
     }
 
     @Test(arguments: [[5, 1, 1], [1, 5, 1], [1, 1, 5], [0, 1, 1], [2, 0, 0]])
-    func `halving a batch of step inputs keeps each entry once, in order`(counts: [Int]) {
+    func `splitting a batch of workflow inputs in half keeps each input once, in order`(counts: [Int]) {
         func task(_ depth: Int) -> StoredStepInput {
             StoredStepInput(node: 1, depth: depth, parent: nil, input: [0xc0])
         }
@@ -207,7 +217,7 @@ import Testing
         #expect(whole.halves.map(\.count) == [whole.count / 2, (whole.count + 1) / 2])
     }
 
-    @Test func `a reorder buffer releases nothing beyond a gap`() {
+    @Test func `a reorder buffer holds later entries until the missing sequence number arrives`() {
         var buffer = ReorderBuffer<String>(after: 4)
         var released: [String] = []
         for (number, expected) in [(7, 0), (5, 1), (8, 1), (6, 4)] {

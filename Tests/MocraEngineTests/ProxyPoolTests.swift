@@ -28,7 +28,7 @@ struct ProxyPoolTests {
         return options
     }
 
-    @Test func `proxies share the fetches, and a failing one is paused`() throws {
+    @Test func `a proxy pool spreads fetches over its proxies, and pauses one that keeps failing`() throws {
         var machine = ProxyPoolMachine(options { $0.failuresMax = 2 })
         machine.list([try Self.proxies("a", "b")])
         func turn(_ ms: Int, _ report: ProxyPoolMachine.Report) throws -> String {
@@ -37,7 +37,7 @@ struct ProxyPoolTests {
             return String(next.proxy.host.prefix(1))
         }
         #expect(try (0..<4).map { _ in try turn(0, .answered) }.sorted() == ["a", "a", "b", "b"])
-        // The one that fails is left out after two failures in a row.
+        // The failing proxy is paused after two failures in a row.
         var failures = 0
         for _ in 0..<8 {
             let next = try #require(take(&machine, "x.test", at(1)))
@@ -49,7 +49,9 @@ struct ProxyPoolTests {
         #expect(machine.wellShare(at: at(300_001)) == 1)
     }
 
-    @Test func `a failure counts against a proxy once another has reached the host`() throws {
+    @Test
+    func `a failed fetch counts against its proxy only once another proxy has reached the same host`() throws
+    {
         var machine = ProxyPoolMachine(options())
         let proxies = try Self.proxies("broken", "a", "b")
         machine.list([proxies])
@@ -107,7 +109,8 @@ struct ProxyPoolTests {
         #expect(Set(names).count == 4)
     }
 
-    @Test func `the second proxy tier is used only while the first is paused`() throws {
+    @Test
+    func `fallback proxies are used only while the preferred proxies are paused after failures`() throws {
         var machine = ProxyPoolMachine(options { $0.failuresMax = 1 })
         machine.list([try Self.proxies("cheap"), try Self.proxies("dear")])
         func turn(_ ms: Int, _ report: ProxyPoolMachine.Report) throws -> String {
@@ -119,7 +122,7 @@ struct ProxyPoolTests {
         #expect(try turn(2, .answered) == "dear.test" && turn(400_000, .answered) == "cheap.test")
     }
 
-    @Test func `a host keeps its proxy unless that proxy is paused`() throws {
+    @Test func `with sticky proxies, a host keeps its proxy unless that proxy is paused`() throws {
         var machine = ProxyPoolMachine(options { ($0.keepsHosts, $0.failuresMax) = (true, 1) })
         machine.list([try Self.proxies("a", "b", "c", "d")])
         func all() throws -> [String] {
@@ -143,7 +146,7 @@ struct ProxyPoolTests {
         #expect(moments == [0, 0, 100, 100, 200, 200].map(at))
     }
 
-    /// One of three works; a site that answers 403 to another one is asked again through the next.
+    /// Only one of three proxies works. A request that gets a 403 through one is retried through the next.
     @Test func `a crawl moves to working proxies, and never connects directly`() async throws {
         let seen = Mutex<[String]>([])
         let downloader = FunctionDownloader(lanes: 2) { request throws(FetchError) in

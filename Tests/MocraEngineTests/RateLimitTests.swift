@@ -47,7 +47,8 @@ struct RateLimitTests {
         #expect(result.pages > 0.75 * perSecond && result.refused < 0.2, "\(result)")
     }
 
-    @Test func `one refusal sets no delay, and a lifted limit is forgotten`() {
+    @Test
+    func `a single 429 does not slow a host, and the request rate recovers once a rate limit is lifted`() {
         var isFirst = true
         #expect(rate(seconds: 20) { _ in !exchange(&isFirst, with: false) }.pages > 450)
         var lastMs = -1_000
@@ -60,7 +61,7 @@ struct RateLimitTests {
     }
 
     @Test(arguments: 1...3 as ClosedRange<UInt64>)
-    func `refusals that do not depend on the rate do not stall a host`(seed: UInt64) {
+    func `random 429 responses unrelated to the request rate do not stall a host's crawl`(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         #expect(rate(seconds: 1_200) { _ in Int.random(in: 0..<20, using: &random) > 0 }.pages > 1)
     }

@@ -52,7 +52,7 @@ struct OneStepSpider: Spider {
         }
     }
 
-    @Test("a recrawl reports an item as removed only after repeated misses")
+    @Test("a recrawl reports an item as removed only after it is missing on repeated visits")
     func removals() throws {
         func row(_ name: Comment, _ expected: RemovalMachine.Verdict, _ change: (inout Situation) -> Void)
             throws
@@ -90,7 +90,7 @@ struct OneStepSpider: Spider {
     }
 
     @Test(
-        "removals count as a mass removal by their number and their share of all items",
+        "a recrawl detects a mass removal by the count and the proportion of items that disappeared",
         arguments: [(1, 1, false), (2, 2, true), (4, 5, false), (5, 14, true), (5, 15, false)])
     func massRemovals(count: Int, total: Int, isMass: Bool) {
         #expect(RemovalMachine.isMass(count, of: total) == isMass)
@@ -114,7 +114,8 @@ struct OneStepSpider: Spider {
         #expect(last[0] * 5 < last[1] && last[1] * 5 < last[2], "\(last)")
     }
 
-    @Test func failuresBackOffUntilAVisitSucceeds() {
+    @Test("a recrawled page's retry interval doubles after each failure, and resets after a success")
+    func failuresBackOffUntilAVisitSucceeds() {
         var state = RevisitMachine.State()
         let waits = (0..<100).map { _ in machine.failed(&state) }
         #expect(waits.prefix(3) == [1_000, 2_000, 4_000] && waits.last == 900_000)

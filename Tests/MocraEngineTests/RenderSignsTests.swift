@@ -19,7 +19,7 @@ import Testing
     }
 
     @Test(
-        "a JavaScript hint suggests rendering only if the page has little text",
+        "a loading spinner or JavaScript template marks a page for rendering only if it has little text",
         arguments: [
             "<i class='icon Spinner'></i>", "<p class=skeleton>", "<p role=progressbar>",
             "<p class=page-loader>",
@@ -32,7 +32,7 @@ import Testing
     }
 
     @Test(
-        "without a JavaScript hint, the amount of text decides whether to render a page",
+        "without signs of JavaScript, a page is marked for browser rendering only if it has little text",
         arguments: [
             "", "<img src=a loading=lazy>", "<a href=/loader>a</a>", "<a class=spinner href=/>a</a>",
         ])

@@ -6,7 +6,8 @@ import Testing
 
 @Suite("Signature reuse and key rotation")
 struct RequestSignerTests {
-    @Test func `a signature serves one authority until its reuse ends`() throws {
+    @Test
+    func `a request signature is reused for the same host and port until its reuse period ends`() throws {
         let path = NSTemporaryDirectory() + "/mocra-identity-\(UUID().uuidString)"
         try IdentityFile(path).create(try BotIdentity(agent: "https://bot.example.org"))
         defer { try? FileManager.default.removeItem(atPath: path) }
@@ -26,7 +27,10 @@ struct RequestSignerTests {
         #expect(try headers("https://a.example/", atMs: 100_000) != second)
     }
 
-    @Test func `a new key is published before it signs, and the old one after`() throws {
+    @Test
+    func `key rotation publishes the new signing key before use, and keeps the old one published after`()
+        throws
+    {
         var identity = try BotIdentity(agent: "https://bot.example.org")
         let old = try #require(identity.signingKey(at: 0)).id
         let new = try identity.rotate(afterSeconds: 10_000, at: 0)

@@ -145,7 +145,10 @@ struct ResponseCacheTests {
         #expect(origin.visits.withLock { $0.count } == 5)
     }
 
-    @Test func `the cache separates responses by cookie and Vary, and a POST invalidates`() async throws {
+    @Test
+    func `the response cache separates entries by Cookie and Vary, and a POST invalidates its URL`()
+        async throws
+    {
         let origin = Origin { request in
             let who = request.headers.map(\.value).joined()
             return OwnedAnswer(
@@ -166,7 +169,7 @@ struct ResponseCacheTests {
             ])
     }
 
-    @Test func `the cache shares neither pages nor cookies between sessions`() async throws {
+    @Test func `the response cache shares neither pages nor cookies between login sessions`() async throws {
         let origin = Origin { request in
             let key = CacheRules.value("x-api-key", request.headers) ?? "none"
             return OwnedAnswer(
@@ -246,7 +249,9 @@ struct ResponseCacheTests {
         #expect(try count() == 0)
     }
 
-    @Test(.timeLimit(.minutes(3))) func `a page from the cache costs its host no delay`() async throws {
+    @Test(.timeLimit(.minutes(3)))
+    func `a page served from the response cache does not wait for its host's politeness delay`() async throws
+    {
         let origin = Origin { request in
             let links = (0..<50).map { "<a href=/\($0)>x</a>" }.joined()
             return OwnedAnswer(

@@ -32,7 +32,7 @@ struct RobotsCacheTests {
     }
 
     @Test(
-        "a shared robots.txt response expires as it does in a single run",
+        "a robots.txt in the cache shared by runs expires at the same time as in a single run",
         arguments: [
             (nil, 7 * day, day), (nil, 5_000, 5_000), (0, day, 600_000), (900_000, day, 900_000),
             (900_000, 5_000, 5_000),
@@ -49,7 +49,7 @@ struct RobotsCacheTests {
         #expect(ruling.until == at(lifetimeMs), "a hit does not extend the lifetime")
     }
 
-    @Test("robots.txt is cached separately for each identity and address policy")
+    @Test("robots.txt is cached separately for each client certificate and IP address policy")
     func identitiesAndAddressPoliciesDoNotMix() async {
         let cache = RobotsCache()
         await age(key("a.test"), in: cache, response: .rules(.allowAll, freshMs: nil))

@@ -21,7 +21,7 @@ private func directives(_ noindex: Bool, _ nofollow: Bool, _ seconds: Int64? = n
 struct RobotsDirectivesTests {
     private let policy = PageRobotsPolicy(obeysDirectives: true, productToken: "Mocra")
 
-    /// Fields, noindex, nofollow, unavailable_after.
+    /// Each row has the header values, and the expected noindex, nofollow and unavailable_after.
     @Test(
         "X-Robots-Tag headers yield noindex, nofollow and unavailable_after",
         arguments: [
@@ -120,7 +120,9 @@ struct RobotsDirectivesTests {
         #expect(strict.follows(link, RobotsDirectives()))
     }
 
-    @Test("a second X-Robots-Tag never lifts the restrictions of a random first one", arguments: 1...4)
+    @Test(
+        "a second X-Robots-Tag of 'all' never lifts the restrictions in a first one of random text",
+        arguments: 1...4)
     func randomTextGivesSomething(round: UInt64) {
         let seed = round == 1 ? 1 : UInt64.random(in: .min ... .max)
         var random = SeededRandom(seed: seed)
@@ -135,7 +137,7 @@ struct RobotsDirectivesTests {
             }.joined()
             let found = policy.directives(headers: [text], metas: [])
             if found.noindex { #expect(text.contains("no"), "seed \(seed): \(text)") }
-            // What one field forbids, another cannot allow.
+            // A second header cannot allow what the first forbids.
             let both = policy.directives(headers: [text, "all"], metas: [])
             #expect(both == found, "seed \(seed): \(text)")
         }

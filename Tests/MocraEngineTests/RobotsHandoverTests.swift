@@ -31,7 +31,7 @@ struct RobotsHandoverTests {
         return try #require(RobotsHandover.export(from: owner, ShardMap(count: 2, own: 1, run: "run")))
     }
 
-    @Test("a handover passes on one shard's robots.txt rules without extending their lifetime")
+    @Test("cached robots.txt rules move with their shard to its new node, and keep their expiry time")
     func passesTheRulesOfOneShardWithoutRenewingThem() throws {
         let receivedAt = LoopInstant(nanoseconds: LoopInstant.now().nanoseconds - 1_000_000_000)
         let requestedAt = LoopInstant.now()
@@ -48,7 +48,7 @@ struct RobotsHandoverTests {
         #expect(entries(stranger).isEmpty)
     }
 
-    @Test("a damaged robots.txt handover is refused or yields usable rules")
+    @Test("corrupted robots.txt rules from a shard's previous node are refused or are safe to apply")
     func damagedBytesAreRefusedOrGiveUsableRules() throws {
         let bytes = try export()
         var (random, refused) = (SeededRandom(seed: 24), 0)
@@ -61,7 +61,7 @@ struct RobotsHandoverTests {
             }
             let successor = client()
             handover.add(to: successor)
-            // A rule beyond its patterns would trap.
+            // A rule that points outside its pattern buffer would crash here.
             for entry in entries(successor) { _ = entry.rules.allows("/other") }
         }
         #expect(refused > 0)

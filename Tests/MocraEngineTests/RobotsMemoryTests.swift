@@ -58,7 +58,9 @@ struct RobotsMemoryTests {
         #expect(settle(.failed(Self.reset)).outcome == "failed")
     }
 
-    @Test mutating func `cached robots.txt rules outlast 30 days of failures, then all is allowed`() {
+    @Test
+    mutating func `cached robots.txt rules apply through 30 days of failed fetches, and then all is allowed`()
+    {
         #expect(settle(rules).outcome == "rules")
         now = now.advanced(byMs: 300 * Self.day)
         #expect(settle(.disallowAll).outcome == "rules", "the failure began now, not at the last success")
@@ -86,7 +88,7 @@ struct RobotsMemoryTests {
 
     private static let now = WallClockInstant(milliseconds: 784_111_777_000)  // 06 Nov 1994 08:49:37 GMT
 
-    /// Cache-Control, Expires, Date, Age, freshness in seconds.
+    /// Each row has Cache-Control, Expires, Date and Age, and the expected lifetime in seconds.
     @Test(
         "the lifetime of robots.txt follows Cache-Control, Expires, Date and Age",
         arguments: [

@@ -12,7 +12,7 @@ struct RobotsQueueTests {
 
     // MARK: The machine
 
-    @Test func `robots_txt fetch slots are limited, and a free one goes to the host due first`() {
+    @Test func `concurrent robots.txt fetches are limited, and the host that is due first goes next`() {
         var machine = RobotsQueueMachine(runningMax: 2)
         #expect(machine.readyAt == nil && machine.next(at: at(9)) == nil)
         for host in 0..<3 { machine.want(host, at: at(3 - host)) }
@@ -30,7 +30,7 @@ struct RobotsQueueTests {
         #expect(machine.running == 1)
     }
 
-    @Test func `a host with many robots_txt fetches takes turns with other hosts`() {
+    @Test func `a host with many robots.txt fetches takes turns with other hosts`() {
         var machine = RobotsQueueMachine(runningMax: 9)
         machine.want(0, at: at(0))
         machine.want(1, at: at(0))
@@ -38,7 +38,7 @@ struct RobotsQueueTests {
         #expect(machine.next(at: at(0)) == 1)
     }
 
-    @Test func `a host that no longer needs robots_txt leaves the robots_txt queue`() {
+    @Test func `a host that no longer needs robots.txt leaves the robots.txt queue`() {
         var machine = RobotsQueueMachine(runningMax: 1)
         machine.want(0, at: at(0))
         machine.want(0, at: nil)
@@ -54,7 +54,7 @@ struct RobotsQueueTests {
         }
     }
 
-    @Test func `once sent, a slow robots_txt request does not block the host's other origins`()
+    @Test func `once sent, a slow robots.txt request does not block the host's other origins`()
         throws
     {
         var frontier = frontier()
@@ -77,7 +77,9 @@ struct RobotsQueueTests {
         #expect(try frontier.crawl() == "http://a.test/1")
     }
 
-    @Test func `without a politeness delay, robots_txt does not use its host's fetch slot`() throws {
+    @Test
+    func `without a politeness delay, a robots.txt fetch does not count against per-host concurrency`() throws
+    {
         var frontier = frontier { $0.delayMs = 0 }
         for port in [80, 81, 82] { try frontier.discover("http://a.test:\(port)/1") }
         let first = try frontier.robots()
@@ -93,7 +95,7 @@ struct RobotsQueueTests {
         _ = try frontier.fetch()
     }
 
-    @Test func `at the limit of robots_txt fetches, hosts with known rules are still crawled`() throws {
+    @Test func `at the limit of robots.txt fetches, hosts with known rules are still crawled`() throws {
         var frontier = frontier { $0.robotsFetchesMax = 2 }
         try frontier.discover("http://known.test/1")
         try frontier.robots(.allowAll)
@@ -111,7 +113,7 @@ struct RobotsQueueTests {
         #expect(try frontier.crawl() == "http://h0.test/1")
     }
 
-    @Test func `a robots_txt fetch that waits to retry frees its slot for other origins`() throws {
+    @Test func `a robots.txt fetch that waits to retry frees its slot for other origins`() throws {
         var frontier = frontier { $0.robotsFetchesMax = 1 }
         try frontier.discover("http://a.test/1")
         var ticket = try frontier.robots()
@@ -125,7 +127,7 @@ struct RobotsQueueTests {
         #expect(try frontier.robots() == ticket)
     }
 
-    @Test func `a retried page whose robots_txt has expired is fetched right after the refresh`() throws {
+    @Test func `a retried page whose robots.txt has expired is fetched right after the refresh`() throws {
         var frontier = frontier {
             $0.delayMs = 0
             $0.robotsTtlMs = 1_000
@@ -141,7 +143,7 @@ struct RobotsQueueTests {
         #expect(try frontier.fetch().id == id)
     }
 
-    @Test func `robots_txt is not fetched once all of its host's queued URLs are skipped`() throws {
+    @Test func `robots.txt is not fetched once all of its host's queued URLs are skipped`() throws {
         var frontier = frontier()
         try frontier.discover("http://a.test/1")
         #expect(frontier.machine.refuseUnstarted(.budget) == 1)

@@ -42,13 +42,13 @@ import Testing
         try store.write(batch, durably: false)
     }
 
-    @Test func `a rebuild leaves a healthy run unchanged`() throws {
+    @Test func `rebuilding an undamaged run's stored state changes nothing`() throws {
         let rebuild = try RunRebuild(store)
         #expect(rebuild.oldLedger == ledger && rebuild.ledger == ledger && ledger.queued == 30)
         #expect(rebuild.repairedSeenRows == 0 && rebuild.lostURLs == 0)
     }
 
-    @Test func `a rebuild restores an unreadable ledger, with unused sequence numbers`() throws {
+    @Test func `rebuilding a run's state recounts its URLs if the stored counters are unreadable`() throws {
         try change { $0.put(.meta, StoredCounts.key, [9]) }
         let rebuild = try RunRebuild(store)
         #expect(rebuild.oldLedger == nil && rebuild.ledger == ledger)
@@ -57,14 +57,14 @@ import Testing
         #expect(queued.allSatisfy { $0.key.sequence < counts.frontierSequence })
     }
 
-    @Test func `a rebuild restores missing deduplication records of queued URLs`() throws {
+    @Test func `rebuilding a run's state restores missing deduplication records of queued URLs`() throws {
         try change { $0.deleteRange(.seen, from: [], below: [UInt8](repeating: 0xFF, count: 25)) }
         let rebuild = try RunRebuild(store)
         #expect(rebuild.repairedSeenRows == 30 && rebuild.ledger == ledger)
         #expect(try RunRebuild(store).repairedSeenRows == 0)
     }
 
-    @Test func `a URL that is missing from the frontier is reported`() throws {
+    @Test func `rebuilding a run's state reports a queued URL that is missing from the frontier`() throws {
         var table = FrontierTable(store, .sharded)
         try change { try table.set(queued[3].key, nil, &$0) }
         let rebuild = try RunRebuild(store)

@@ -6,7 +6,7 @@ import Testing
 
 @Suite("What the runs of a runtime divide")
 struct RuntimeBudgetTests {
-    @Test func `a lane may use the memory that others leave, and at least an equal share`() {
+    @Test func `an I/O thread may use the memory budget that others leave, and always gets an equal share`() {
         let budget = MemoryBudget()
         var (first, second) = (MemoryBudget.Share(budget), MemoryBudget.Share(budget))
         var small = (0..<100).map { _ in MemoryBudget.Share(budget) }
@@ -22,7 +22,9 @@ struct RuntimeBudgetTests {
     }
 
     @Test(arguments: 0..<10 as Range<UInt64>)
-    func `a freed fetch slot goes to the oldest fetch of the runs with the fewest`(seed: UInt64) {
+    func `a freed fetch slot goes to the longest-waiting fetch of the runs with the fewest in flight`(
+        seed: UInt64
+    ) {
         var (random, machine) = (RandomSource(seed: seed), FetchShareMachine(capacity: 16))
         var inFlight: [Int] = []
         var waiting: [(run: Int, ticket: Int)] = []
@@ -51,7 +53,9 @@ struct RuntimeBudgetTests {
         }
     }
 
-    @Test func `the ticker calls a run at its deadline, and again when that moves`() async throws {
+    @Test
+    func `the timer shared by runs calls a run at its deadline, and again at each new deadline`() async throws
+    {
         let (ticker, calls) = (RunTicker(), Locked<[Bool]>([]))
         let idle = ticker.add(deadline: nil) { _, _ in nil }
         let busy = ticker.add(deadline: .now()) { now, isPeriodic in

@@ -172,7 +172,7 @@ struct SharedRobotsTests {
         await test.runtime.close()
     }
 
-    @Test("a run with an archive fetches and records robots.txt itself")
+    @Test("a run with WARC output fetches robots.txt itself, bypassing the shared cache, to archive it")
     func aRunWithAnArchiveRecordsTheFileItself() async throws {
         let (test, origin) = (try TestRuntime(), try Self.origin())
         let path = test.folder.file("pages.warc")
@@ -206,7 +206,8 @@ struct SharedAddressTests {
         configuration.politeness.perAddressConcurrency = 2
     }
 
-    @Test func runsTakeTurnsWithinTheConcurrencyLimitOfAnIPAddress() async throws {
+    @Test("concurrent runs take turns within one IP address's concurrency limit")
+    func runsTakeTurnsWithinTheConcurrencyLimitOfAnIPAddress() async throws {
         let (test, released, early) = (try TestRuntime(), Locked(0), Locked(0))
         let origin = try ScriptedOrigin { request in
             if request.index >= released.value + 2 { early.update { $0 += 1 } }
@@ -236,7 +237,8 @@ struct SharedAddressTests {
     }
 
     /// A leased page must not count against other runs until its request is sent.
-    @Test func pagesThatWaitForTheirHostLeaveTheAddressToOthers() async throws {
+    @Test("pages that wait for a busy host do not use up the fetch slots of its IP address")
+    func pagesThatWaitForTheirHostLeaveTheAddressToOthers() async throws {
         let test = try TestRuntime()
         let origin = try ScriptedOrigin { $0.target == "/held" ? [.hold] : .html("<h1>Page</h1>") }
         let waiting = try (0..<3).map { _ in try test.start(origin.url(host: 0, "/held"), configure: limit) }
@@ -249,7 +251,8 @@ struct SharedAddressTests {
         await test.runtime.close()
     }
 
-    @Test func cancelledAndFailedFetchesFreeTheirSlots() async throws {
+    @Test("cancelled and failed fetches free their slots in an IP address's concurrency limit")
+    func cancelledAndFailedFetchesFreeTheirSlots() async throws {
         let (test, arrived) = (try TestRuntime(), Locked(0))
         let origin = try ScriptedOrigin { request in
             if request.target == "/held" { return [.hold] }
@@ -277,7 +280,8 @@ struct SharedAddressTests {
         await test.runtime.close()
     }
 
-    @Test func aStopLeavesWaitingPagesQueued() async throws {
+    @Test("stopping a run leaves queued a page that was waiting for its IP address's concurrency limit")
+    func aStopLeavesWaitingPagesQueued() async throws {
         let test = try TestRuntime()
         let origin = try ScriptedOrigin { _ in [.hold] }
         let held = try test.start(
@@ -293,7 +297,8 @@ struct SharedAddressTests {
         await test.runtime.close()
     }
 
-    @Test func retryAfterHoldsForPagesThatWaitForTheAddress() async throws {
+    @Test("Retry-After also delays pages that were already waiting for their IP address's limit")
+    func retryAfterHoldsForPagesThatWaitForTheAddress() async throws {
         let (test, mayRespond) = (try TestRuntime(), Locked(false))
         let origin = try ScriptedOrigin { request in
             if request.target == "/held" { return [.hold] }
@@ -321,7 +326,8 @@ struct SharedAddressTests {
         await test.runtime.close()
     }
 
-    @Test func retryAfterHoldsForPagesThatWaitForThePool() async throws {
+    @Test("Retry-After also delays pages that were already waiting for the connection pool")
+    func retryAfterHoldsForPagesThatWaitForThePool() async throws {
         let (test, mayRespond) = (try TestRuntime(), Locked(false))
         let origin = try ScriptedOrigin { request in
             if request.target.hasPrefix("/held") { return [.hold] }
@@ -355,13 +361,14 @@ struct SharedAddressTests {
         await test.runtime.close()
     }
 
-    @Test func aResumedRunSharesItsStoredRetryAfter() async throws {
+    @Test("a resumed run applies a host's stored Retry-After to all runs in the process")
+    func aResumedRunSharesItsStoredRetryAfter() async throws {
         let origin = try ScriptedOrigin { _ in .html("", status: 429, headers: [("Retry-After", "600")]) }
         let state = try TemporaryDirectory()
         // With a store of its own, the run can move to the second runtime.
         try RocksDBStore(path: state.file("store")).close()
         for _ in 0..<2 {
-            // A new runtime knows as little as a restarted node.
+            // A new runtime has no state in memory, like a restarted node.
             let test = try TestRuntime()
             let run = try test.start(
                 origin.url(host: 0, "/"),

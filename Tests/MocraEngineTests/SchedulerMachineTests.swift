@@ -50,7 +50,7 @@ struct SchedulerMachineTests {
     }
 
     /// After the machine has slept, only the latest missed run within the tolerance starts.
-    @Test("a late scheduled run starts within the tolerance, and is missed beyond it")
+    @Test("a scheduled run that is slightly late still starts, and a much later one counts as missed")
     func lateStarts() throws {
         var scheduler = try VirtualScheduler("2026-01-01T00:00:00Z")
         _ = try scheduler.add("hourly", "0 * * * *")

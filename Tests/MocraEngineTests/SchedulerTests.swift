@@ -104,7 +104,7 @@ struct SchedulerTests {
         try await again.value
         let (run, summary) = try #require(second.ended.first)
         #expect(run.goesOn && run.time == broken.time && summary.outcome == .completed)
-        // All pages, each once.
+        // The output has every page exactly once.
         #expect(try second.urls(run) == ([origin.url("/")] + (0..<40).map { origin.url("/\($0)") }).sorted())
     }
 

@@ -20,7 +20,7 @@ private func streamed(_ urls: [String]) throws -> StreamedSeeds {
 
 @Suite("The crawl's copy of a seed list")
 struct SeedFileTests {
-    @Test func `a seed index contains exactly its list's hosts, origins and URLs`() throws {
+    @Test func `the index of a seed list contains exactly the list's hosts, origins and URLs`() throws {
         let others = (0..<2_000).map { "https://h\($0).test/" }
         let seeds = try streamed(
             others + ["http://a.test:81/p#top", "https://a.test/?", "http://[::1]:82/", "http://[::2]/x"]
@@ -82,7 +82,9 @@ struct SeedStreamingTests {
     }
 
     @Test(arguments: [false, true])
-    func `seeds that are not read yet have their scope, credentials and depth`(isPersistent: Bool)
+    func `a link to a seed not yet read from the list gets a seed's scope, credentials and depth`(
+        isPersistent: Bool
+    )
         async throws
     {
         let site = FakeSite([
@@ -95,7 +97,7 @@ struct SeedStreamingTests {
             "http://late.test/": .page(["/child"]), "http://late.test/child": .page(["/too-deep"]),
             "http://deep.test/seed": .page(["/child"]),
         ])
-        // Without files, the run never reads as far as these seeds.
+        // The list has an index but no files, so the run never reads these seeds.
         let index = try streamed(["http://late.test/", "http://deep.test/seed#top", "http://moved.test/"])
             .index
         let summary = try await run(
@@ -122,7 +124,10 @@ struct SeedStreamingTests {
         #expect(summary.outcome == .completed && site.urls.sorted() == Self.distinct)
     }
 
-    @Test func `a resumed run continues in the list, and reads it again only for sitemaps`() async throws {
+    @Test
+    func `a resume continues its seed list where it stopped, and rereads it only to add sitemaps`()
+        async throws
+    {
         let (site, store, seeds) = (FakeSite(), MemoryStore(), try streamed(Self.sparse))
         let again = RunOptions(startsAgain: true)
         for pages in [1, 12, 25] {
@@ -143,7 +148,9 @@ struct SeedStreamingTests {
     }
 
     @Test(arguments: [false, true])
-    func `a run that stops within its list reports the unread seeds`(isPersistent: Bool) async throws {
+    func `a run that stops partway through its seed list reports how many seeds are unread`(
+        isPersistent: Bool
+    ) async throws {
         // The run is stopped between two batches, whichever those are.
         let seeds = try streamed((0..<30_000).map { "http://h.test/\($0)" })
         let store = isPersistent ? MemoryStore() : nil
@@ -162,7 +169,7 @@ struct SeedStreamingTests {
         #expect(resumed.ledger.discovered + resumed.progress.seedsUnread == 30_001)
     }
 
-    @Test func `seed origins stored in the old and the new row format are read together`() throws {
+    @Test func `the origins of seed URLs are read from both the old and the new storage format`() throws {
         let store = MemoryStore()
         let opening = try RunOpening(
             store, [try CompiledModule(SiteModule(starts: []))], newRun: RunIdentifier(high: 1, low: 1))

@@ -26,7 +26,8 @@ import Testing
 
     private func logRowCount() throws -> Int { try store.rows(.seen).count { $0.key.count == 20 } }
 
-    @Test func `the tables of a runtime evict their logs to keep to one budget`() throws {
+    @Test
+    func `the seen-URL tables of concurrent runs evict entries to stay within one memory budget`() throws {
         let (budget, bytes) = (MemoryBudget(), 6 << 20)
         var batch = StoreBatch()
         let tables = try (0..<2 as Range<UInt64>).map { run in
@@ -45,8 +46,9 @@ import Testing
     }
 
     @Test(arguments: [true, false], [0, 8_000, 1 << 30])
-    func `the seen table matches a map through evictions and restarts`(storesLogs: Bool, bytesMax: Int) throws
-    {
+    func `the seen-URL table matches a simple map through evictions and restarts`(
+        storesLogs: Bool, bytesMax: Int
+    ) throws {
         var table = SeenTable(store, .sharded, storesLogs: storesLogs)
         var (batch, random) = (StoreBatch(), RandomSource(seed: UInt64(bytesMax + 1)))
         var model: [URLFingerprint: SeenRow] = [:]
@@ -91,7 +93,7 @@ import Testing
         #expect(try reader.row(key(40, host: 1))?.fate == .queued(order: 1, keyDepth: 1, sequence: 104))
     }
 
-    @Test func `a large host's seen URLs spill to their own rows, and can still be updated`() throws {
+    @Test func `a large host's seen URLs move to one store row each, and can still be updated`() throws {
         let table = SeenTable(store, .sharded, storesLogs: true)
         var batch = StoreBatch()
         let count = UInt64(SeenTable.logBytesMax / 40)
@@ -110,7 +112,8 @@ import Testing
         #expect(try HostLogRows.urlCount(in: store, from: [], below: [0xff]) == Int(count))
     }
 
-    @Test func `a host's long seen-URL log that was loaded for one link is compacted on eviction`() throws {
+    @Test
+    func `a host's fragmented seen-URL log is merged into one row when it is evicted from memory`() throws {
         var table = SeenTable(store, .sharded, storesLogs: true)
         var batch = StoreBatch()
         for number in UInt64(0)..<500 {

@@ -9,8 +9,8 @@ import Testing
 
     private func url(_ path: String) throws -> WebURL { try WebURL(path, base: try WebURL("http://a.test/")) }
 
-    /// The rows are one crawl, in which the watch learns the site.
-    @Test("responses that show an expired session are distinguished from ordinary ones")
+    /// The rows form one crawl, so the detector learns about the site from the earlier ones.
+    @Test("session expiry detection tells responses that demand a login from ordinary ones")
     func signsOfAnExpiredSession() throws {
         let module = try CompiledModule(SpiderModule(spider: OneStepSpider()))
         let watch = LoginWatch([module], hasSession: [false], marks: RunMarks([]) { _ in })
@@ -56,7 +56,7 @@ import Testing
         }
     }
 
-    @Test("a refused page causes a new login or fails, depending on earlier logins")
+    @Test("a page that needs a login is retried after a new login, unless recent logins did not help")
     func refusalsUnderALogin() {
         func row(_ name: Comment, _ expected: AccessMachine.Action, _ change: (inout AccessMachine) -> Void) {
             var machine = AccessMachine(
@@ -79,7 +79,7 @@ import Testing
         row("the module's check", .stillLoggedOut) { ($0.isOwnLogin, $0.isLoggedOut) = (true, false) }
     }
 
-    @Test("only links that continue a search keep hold of its session")
+    @Test("only links that continue a site search stay tied to that search's session")
     func requestsThatContinueASearch() throws {
         let modules = [try CompiledModule(SpiderModule(spider: OneStepSpider()))]
         let flow = SearchFlow(modules, RequestOwnership(modules, hasSession: [true], isEnabled: true))

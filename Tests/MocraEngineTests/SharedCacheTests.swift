@@ -17,7 +17,7 @@ struct SharedCacheTests {
         SharedCache(backend(directory), CacheConfiguration())
     }
 
-    @Test func `values expire by their own lifetime or by cache.ttl`() async throws {
+    @Test func `a shared cache value expires after its own TTL, or else after cache.ttl`() async throws {
         let cache = cache()
         try await cache.set("standard", "a")
         try await cache.set("never", json: ["b": 1], ttl: .never)
@@ -32,7 +32,8 @@ struct SharedCacheTests {
         #expect(try await cache.get("never", as: [String: Int].self) == ["b": 1])
     }
 
-    @Test func `an expired holder cannot renew or release its successor's lock`() async throws {
+    @Test
+    func `the holder of an expired cache lock cannot renew or release the next holder's lock`() async throws {
         let cache = cache()
         let first = try #require(try await cache.lock("job", ttl: .seconds(1)))
         #expect(try await cache.renew(first, ttl: .seconds(5)))
@@ -46,7 +47,8 @@ struct SharedCacheTests {
         #expect(try await cache.release(second))
     }
 
-    @Test func `invalid input is refused and changes nothing`() async throws {
+    @Test
+    func `the shared cache refuses an invalid key, value or TTL, and keeps its contents`() async throws {
         let cache = cache()
         try await cache.set("k", [0xff])
         let tooLarge = [UInt8](repeating: 0, count: SharedCache.valueBytesMax + 1)
@@ -64,7 +66,8 @@ struct SharedCacheTests {
         #expect(try await cache.get("k") == [0xff])
     }
 
-    @Test func `nodes with different compression thresholds compare content`() async throws {
+    @Test
+    func `compare-and-set works between cache clients with different compression thresholds`() async throws {
         var configuration = CacheConfiguration()
         configuration.compressionThresholdBytes = 1 << 30
         let backend = backend()
@@ -78,7 +81,9 @@ struct SharedCacheTests {
         #expect(try await plain.compareAndSet("k", expected: value, to: [1]))
     }
 
-    @Test(arguments: [true, false]) func `only reads that accept stale values use L1`(isOn: Bool) async throws
+    @Test(arguments: [true, false])
+    func `the shared cache uses its in-process L1 copy only for reads that allow stale values`(isOn: Bool)
+        async throws
     {
         var configuration = CacheConfiguration()
         configuration.enableL1 = isOn
@@ -95,14 +100,14 @@ struct SharedCacheTests {
         #expect(try await reader.string("k", allowingStale: true) == nil)
     }
 
-    @Test func `L1 is bounded by age and by count`() {
+    @Test func `the shared cache's in-process L1 evicts entries by age and by count`() {
         var l1 = L1Cache(ttlMs: 10, entriesMax: 2)
         for key in ["a", "b", "c"] { l1.insert([1], for: key, readAtMs: 0) }
         #expect(["a", "b", "c"].map { l1.value(of: $0, atMs: 9) } == [nil, [1], [1]])
         #expect(l1.value(of: "c", atMs: 10) == nil)
     }
 
-    @Test func `a persistent cache survives a restart and a restore, and its tokens keep growing`()
+    @Test func `a persistent shared cache survives a restart and a restore, and fencing tokens keep growing`()
         async throws
     {
         let folder = try TemporaryDirectory()
@@ -144,7 +149,8 @@ struct SharedCacheTests {
         await third.close()
     }
 
-    @Test func `a directory in use or with a damaged row is reported`() async throws {
+    @Test
+    func `the shared cache reports a directory that another process uses, or a damaged row`() async throws {
         let folder = try TemporaryDirectory()
         let store = try RocksDBStore(path: folder.file("cache/store"))
         let cache = cache(folder.file("cache"))

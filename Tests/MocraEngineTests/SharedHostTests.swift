@@ -9,7 +9,7 @@ import Testing
 struct SharedHostTests {
     private static func at(_ ms: Int) -> LoopInstant { LoopInstant(nanoseconds: 0).advanced(byMs: ms) }
 
-    @Test("a host passes to another run after its fetches end and the longer delay elapses")
+    @Test("a run may fetch from a host once another run's fetches end and the longer delay has passed")
     func turns() {
         var host = SharedHostMachine()
         #expect(host.begin(1, at: Self.at(0), delayMs: 100) == true)
@@ -32,7 +32,7 @@ struct SharedHostTests {
         #expect(host.isIdle(at: Self.at(4_000_000)))
     }
 
-    @Test("a host's backoff applies to all runs")
+    @Test("a host's backoff applies to every run in the process")
     func blocks() {
         var host = SharedHostMachine()
         #expect(host.begin(1, at: Self.at(0), delayMs: 0) == true)
@@ -43,7 +43,8 @@ struct SharedHostTests {
         #expect(host.begin(2, at: Self.at(5_000), delayMs: 0) == true)
     }
 
-    @Test func aHostIsIdleOnceItsLongestDelayAndTheGraceHavePassed() {
+    @Test("a host that runs share counts as idle once its longest delay and a grace period have passed")
+    func aHostIsIdleOnceItsLongestDelayAndTheGraceHavePassed() {
         var host = SharedHostMachine()
         #expect(host.begin(1, at: Self.at(0), delayMs: 100) == true)
         #expect(!host.isIdle(at: Self.at(4_000_000)))
@@ -53,7 +54,8 @@ struct SharedHostTests {
         #expect(!host.isIdle(at: Self.at(660_009)) && host.isIdle(at: Self.at(660_010)))
     }
 
-    @Test func idleSharedHostsAreForgottenWithoutLettingALaterRunSkipTheirDelay() async {
+    @Test("evicting an idle host's shared state does not let a later run skip its politeness delay")
+    func idleSharedHostsAreForgottenWithoutLettingALaterRunSkipTheirDelay() async {
         let hosts = SharedHosts(restartedAt: nil, graceMs: 0)
         let (first, second) = (hosts.join(), hosts.join())
         func isBlocked(_ host: String, delayMs: Int) async -> Bool {
@@ -65,7 +67,7 @@ struct SharedHostTests {
             #expect(await hosts.begin("h\(number).test", for: first, delayMs: 0) == .begins)
             hosts.ended("h\(number).test", delayMs: 0)
         }
-        // A host with an entry would make the run wait its turn. Without one, it is told when to come back.
+        // A tracked host would make the run wait its turn. An evicted one returns a time to retry.
         let dropped = Task { await isBlocked("h0.test", delayMs: 600_000) }
         dropped.cancel()
         #expect(await dropped.value)

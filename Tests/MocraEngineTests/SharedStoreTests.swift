@@ -31,7 +31,8 @@ struct SharedStoreTests {
         return batch
     }
 
-    @Test func eachRunBehavesLikeAStoreOfItsOwn() async throws {
+    @Test("each run's view of a shared store behaves like a separate store")
+    func eachRunBehavesLikeAStoreOfItsOwn() async throws {
         var random = SeededRandom(seed: 23)
         let shared = try SharedStore(dataDirectory: folder.path)
         let runs = try (0..<4).map { (view: try open("\($0)", in: shared), model: MemoryStore()) }
@@ -65,7 +66,8 @@ struct SharedStoreTests {
         await shared.close()
     }
 
-    @Test func aNewRunsKeyPrefixAndDeferredRowsAreStoredWithItsFirstCommit() async throws {
+    @Test("a new run is registered in the shared store in the same write as its first commit")
+    func aNewRunsKeyPrefixAndDeferredRowsAreStoredWithItsFirstCommit() async throws {
         let shared = try SharedStore(dataDirectory: folder.path)
         let (store, writer) = try open("a", in: shared)
         var first = StoreBatch()
@@ -125,7 +127,7 @@ struct SharedStoreTests {
         await shared.close()
     }
 
-    @Test(arguments: [3, 1_000])
+    @Test("deleting runs from a shared store leaves the other runs' rows intact", arguments: [3, 1_000])
     func removingARunLeavesItsNeighbours(rowCount: Int) async throws {
         var shared = try SharedStore(dataDirectory: folder.path)
         let records = RunRecordWriter(dataDirectory: folder.path, store: shared) { Issue.record($0) }
@@ -158,10 +160,11 @@ struct SharedStoreTests {
         await shared.close()
     }
 
-    @Test func removingRunsFreesTheirFiles() async throws {
+    @Test("deleting runs from a shared store frees their disk space")
+    func removingRunsFreesTheirFiles() async throws {
         var random = SeededRandom(seed: 5)
         var shared = try SharedStore(dataDirectory: folder.path)
-        // Each is too small for a compaction of its own.
+        // Each run is too small to trigger a compaction by itself.
         for id in ["a", "b", "c", "d"] {
             let values = (0..<1_500).map { _ in (0..<128).flatMap { _ in Self.bytes(random.next()) } }
             let run = try open(id, in: shared)
@@ -196,7 +199,8 @@ struct SharedStoreTests {
         (0..<8).map { UInt8(truncatingIfNeeded: number >> (8 * $0)) }
     }
 
-    @Test func anOutboxWithoutItemsWritesNoRangeTombstone() async throws {
+    @Test("a run that delivers no items writes no range deletion to the store")
+    func anOutboxWithoutItemsWritesNoRangeTombstone() async throws {
         final class RangeCounter: StoreWrapper {
             let inner: any Store = MemoryStore()
             let ranges = Locked(0)
@@ -218,14 +222,16 @@ struct SharedStoreTests {
         #expect(store.ranges.value == 0)
     }
 
-    @Test func storedSinkNamesUsePathsRelativeToTheDataDirectory() {
+    @Test("a sink's stored name has its path relative to the node's data directory")
+    func storedSinkNamesUsePathsRelativeToTheDataDirectory() {
         let names = SinkNames(beside: MemoryStore(), below: "/dätä")
         #expect(names.name("jsonl:/dätä/é:/a.jsonl") == "jsonl:~/é:/a.jsonl")
         #expect(names.name("jsonl:gz:/dätä/a") == "jsonl:gz:~/a")
         #expect(names.name("jsonl:/dätä2/a") == "jsonl:/dätä2/a")
     }
 
-    @Test func aCrawlCannotWriteIntoANodesStore() async throws {
+    @Test("a standalone crawl refuses to write to a store that belongs to a node")
+    func aCrawlCannotWriteIntoANodesStore() async throws {
         let shared = try SharedStore(dataDirectory: folder.path)
         let records = RunRecordWriter(dataDirectory: folder.path, store: shared) { Issue.record($0) }
         _ = try records.load { _, _ in }
@@ -264,7 +270,8 @@ struct SharedStoreTests {
         return try result.get()
     }
 
-    @Test func aRunWhoseStoreSymlinkBecameACopyIsRefusedUntilTheCopyIsDeleted() async throws {
+    @Test("a node refuses a run whose link to the shared store was replaced by a copy, until it is deleted")
+    func aRunWhoseStoreSymlinkBecameACopyIsRefusedUntilTheCopyIsDeleted() async throws {
         try await makeNode()
         let (files, link) = (FileManager.default, folder.file("runs/a/store"))
         try files.removeItem(atPath: link)
@@ -285,7 +292,8 @@ struct SharedStoreTests {
         }
     }
 
-    @Test(arguments: [true, false]) func aCopyOfARunsDirectoryIsIgnored(hasOwnStore: Bool) async throws {
+    @Test("a node ignores and reports a copied run directory, such as runs/a.bak", arguments: [true, false])
+    func aCopyOfARunsDirectoryIsIgnored(hasOwnStore: Bool) async throws {
         try await makeNode()
         let files = FileManager.default
         try files.createDirectory(atPath: folder.file("runs/a.bak"), withIntermediateDirectories: true)
@@ -306,7 +314,8 @@ struct SharedStoreTests {
         await shared.close()
     }
 
-    @Test func verificationReportsARunThatTheStoreLacks() async throws {
+    @Test("verification reports a run directory that has no rows in the shared store")
+    func verificationReportsARunThatTheStoreLacks() async throws {
         try await makeNode()
         try FileManager.default.moveItem(atPath: folder.file("runs/a"), toPath: folder.file("runs/b"))
         let verification = try SharedStoreVerification(path: folder.file("shared/store"))
@@ -314,7 +323,8 @@ struct SharedStoreTests {
         #expect(try !StoredRun.verify(folder.file("runs/b"), in: verification).isWhole)
     }
 
-    @Test func aMigrationWithoutFreeSpaceCopiesNothing() async throws {
+    @Test("migrating a run into the shared store fails without copying if disk space is short")
+    func aMigrationWithoutFreeSpaceCopiesNothing() async throws {
         let own = try RocksDBStore(path: folder.file("runs/old/store"))
         try own.put(.seen, [1], [1])
         own.close()

@@ -23,7 +23,7 @@ struct SinkLagMachineTests {
         #expect(!lag.isFull)
     }
 
-    @Test func `a few large pages that wait for a sink pause the lane`() {
+    @Test func `fetching pauses when a few large pages are waiting for a sink`() {
         var process = ProcessMachine(LoadLimitMachine(limitMax: 100, .shard))
         var set = WorkingSetMachine(poolSize: 1_024)
         for _ in 0..<7 { process.beginSinkWait(bytes: 10 << 20) }
@@ -32,7 +32,7 @@ struct SinkLagMachineTests {
         #expect(process.hold(.init(busyWorkers: 6), at: start) == nil)
     }
 
-    @Test func `no new hosts are admitted while pages wait for a sink`() {
+    @Test func `a crawl activates no new hosts while pages wait for a sink`() {
         var set = WorkingSetMachine(poolSize: 1_024)
         for host in 0..<2_000 {
             set.register(host)

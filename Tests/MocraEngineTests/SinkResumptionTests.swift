@@ -22,7 +22,9 @@ struct SinkResumptionTests {
         }
     }
 
-    @Test(arguments: ["csv:a.csv", "jsonl:a.jsonl"])
+    @Test(
+        "a CSV file begun by the first release is resumed without formula escaping",
+        arguments: ["csv:a.csv", "jsonl:a.jsonl"])
     func csvFromTheFirstReleaseStaysUnescaped(storedSink: String) async throws {
         let folder = try TemporaryDirectory()
         let store = MemoryStore()
@@ -35,7 +37,8 @@ struct SinkResumptionTests {
         try await sink.close()
     }
 
-    @Test func anItemRefusedAgainAfterACrashCountsOnce() throws {
+    @Test("an item that a sink refuses both before and after a crash is counted once")
+    func anItemRefusedAgainAfterACrashCountsOnce() throws {
         let folder = try TemporaryDirectory()
         let run = RunIdentifier(high: 1, low: 2)
         let path = try folder.write("refused", "{\"_mocra_id\":\"other-1-0\"}\n")

@@ -59,7 +59,7 @@ import Testing
         return sinks.map(\.items)
     }
 
-    @Test("a step's sinks override those of its module")
+    @Test("a step that names its own sinks sends items there instead of to its module's sinks")
     func stepOverridesItsModule() async throws {
         let (index, detail) = (#"{"step":"index"}"#, #"{"step":"detail"}"#)
         #expect(try await crawl(sinks: ["lists"]) == [[index], [detail], [index, detail]])
@@ -67,7 +67,7 @@ import Testing
     }
 
     @Test(
-        "an invalid route to a sink is refused",
+        "a module that names an unknown sink, or an empty list of sinks, is refused",
         arguments: [(["list"], "only details, lists"), ([], "an empty list")])
     func wrongRouteIsRefused(names: [String], reason: String) async {
         let error = await #expect(throws: EngineError.self) { try await crawl(sinks: names) }

@@ -67,7 +67,7 @@ struct SinksWARCTests {
 
     /// Simulates crashes that leave a partial last write and an incomplete index.
     @Test(arguments: ["a.warc", "a.warc.gz"], [nil, 20_000])
-    func `a resumed archive loses only its torn last record`(
+    func `a WARC archive resumed after a crash loses only its partly written last record`(
         name: String, rotateBytes: Int?
     ) throws {
         var random = SeededRandom(seed: 3)
@@ -122,7 +122,7 @@ struct SinksWARCTests {
         #expect(urls == (0..<written).map { "http://a.test/\($0)" })
     }
 
-    @Test func `a revisit of a forgotten body is stored in full`() {
+    @Test func `a repeated body is archived in full if the WARC writer no longer remembers the original`() {
         let encoder = ArchiveEncoder(isCompressed: false)
         let first = encoder.confirm(encoder.encode(page(1)))
         let second = encoder.encode(page(1))
@@ -131,7 +131,7 @@ struct SinksWARCTests {
         #expect(encoder.confirm(second).refersTo == nil)
     }
 
-    @Test func `the same bytes with another content coding are not archived as a revisit`() {
+    @Test func `a body with the same bytes but another Content-Encoding is not archived as a WARC revisit`() {
         let encoder = ArchiveEncoder(isCompressed: false)
         _ = encoder.confirm(encoder.encode(page(1)))
         var encoded = page(1)
@@ -139,7 +139,7 @@ struct SinksWARCTests {
         #expect(encoder.encode(encoded).refersTo == nil)
     }
 
-    @Test func `an archive keeps pages in order, and closing it writes the pending ones`() async throws {
+    @Test func `a WARC archive keeps pages in order, and closing it writes the pending ones`() async throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("a.warc.gz")
         let sink = try WARCSink(path: path)
@@ -168,7 +168,8 @@ struct SinksWARCTests {
         #expect(try FileManager.default.contentsOfDirectory(atPath: directory.path) == ["a.cdxj"])
     }
 
-    @Test func `a file that is no archive is left alone`() throws {
+    @Test
+    func `appending WARC records to a file that is not an archive fails and leaves it unchanged`() throws {
         let directory = try TemporaryDirectory()
         let path = try directory.write("a.warc.gz", "something else")
         #expect(throws: SinkError.self) { _ = try WARCFiles(path: path, appending: true, .init()) }
@@ -186,7 +187,7 @@ struct SinksWARCTests {
         return try await engine.crawl(downloader: FakeDownloader(site, lanes: 2))
     }
 
-    @Test func `a replay writes the items of the crawl`() async throws {
+    @Test func `replaying a crawl's WARC archive gives the same items as the crawl`() async throws {
         let site = FakeSite([
             "http://a.test/robots.txt": .text("User-agent: *\nDisallow: /no"),
             "http://a.test/": .page(["/1", "/2", "/gone", "/old", "/no", "/busy", "/quiet"], title: "one"),
@@ -219,7 +220,7 @@ struct SinksWARCTests {
         #expect(kinds.count { $0 == .request } == site.visits.count)
     }
 
-    @Test func `an archive that cannot be written ends the run, and no page counts as done`() async throws {
+    @Test func `a failed write to the WARC archive ends the run before any item is output`() async throws {
         let site = FakeSite(["http://a.test/": .page(["/1"])])
         let directory = try TemporaryDirectory()
         let path = directory.file("a.warc.gz")

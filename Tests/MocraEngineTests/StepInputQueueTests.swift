@@ -13,7 +13,8 @@ struct StepInputQueueTests {
         return values
     }
 
-    @Test func inputsOfOrdinaryStepsAreDequeuedBeforeThoseOfStreamingSteps() {
+    @Test("inputs of ordinary workflow steps are dequeued before those of request-generating streams")
+    func inputsOfOrdinaryStepsAreDequeuedBeforeThoseOfStreamingSteps() {
         var queue = StepInputQueue()
         queue.add(input(node: 0, 1), isStreaming: false)
         queue.add(input(node: 1, 2), isStreaming: true)
@@ -21,7 +22,8 @@ struct StepInputQueueTests {
         #expect(drain(&queue) == [3, 1, 2])
     }
 
-    @Test func aStreamingStepGetsOneInputAtATime() {
+    @Test("a step that generates a stream of requests processes one input at a time")
+    func aStreamingStepGetsOneInputAtATime() {
         var queue = StepInputQueue()
         queue.add(input(node: 1, 1), isStreaming: true)
         queue.add(input(node: 1, 2), isStreaming: true)

@@ -40,7 +40,9 @@ private func lines(of process: RunningProcess) -> [Substring] {
     }
 
     /// Repeatedly kills a process that commits. Both rows of each acknowledged commit must survive.
-    @Test(arguments: TestSize.first(1, of: [1, 2] as [UInt64]))
+    @Test(
+        "every acknowledged store commit survives a SIGKILL of the process",
+        arguments: TestSize.first(1, of: [1, 2] as [UInt64]))
     func nothingAcknowledgedIsLostByKill(seed: UInt64) async throws {
         var random = SeededRandom(seed: seed)
         let place = try StorePlace()
@@ -72,7 +74,8 @@ private func lines(of process: RunningProcess) -> [Substring] {
         #expect(acknowledged.count > 6)
     }
 
-    @Test func aCrawlWhoseModuleEndsTheProcessGoesOnWithoutThosePages() async throws {
+    @Test("a supervised crawl dead-letters the pages that crash its process, and completes the rest")
+    func aCrawlWhoseModuleEndsTheProcessGoesOnWithoutThosePages() async throws {
         let place = try StorePlace()
         let child = try RunningProcess(storeChild, ["crawl", place.path])
         #expect(try await child.ended(withinMs: 120_000) == .exited(0), "\(child.standardError.suffix(500))")
@@ -83,7 +86,8 @@ private func lines(of process: RunningProcess) -> [Substring] {
         #expect(items.split(separator: "\n").map(String.init).sorted() == expected.sorted())
     }
 
-    @Test func aCrawlWhoseModuleNeverReturnsGoesOnWithoutThatPage() async throws {
+    @Test("a supervised crawl dead-letters a page that hangs its parser, and completes the rest")
+    func aCrawlWhoseModuleNeverReturnsGoesOnWithoutThatPage() async throws {
         let place = try StorePlace()
         let child = try RunningProcess(storeChild, ["loop", place.path])
         #expect(try await child.ended(withinMs: 180_000) == .exited(0), "\(child.standardError.suffix(500))")
@@ -93,7 +97,7 @@ private func lines(of process: RunningProcess) -> [Substring] {
         #expect(items.split(separator: "\n").count == 39)
     }
 
-    @Test("the supervisor restarts a killed child, and ends with it on SIGTERM")
+    @Test("the supervisor restarts a killed child process, and stops it and exits on SIGTERM")
     func aWatchedProgramEndsWhenItIsAsked() async throws {
         let watcher = try RunningProcess(storeChild, ["rest", "-"])
         #expect(try await eventually { !lines(of: watcher).isEmpty })

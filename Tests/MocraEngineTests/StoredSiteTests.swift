@@ -31,7 +31,7 @@ struct StoredSiteTests {
         #expect(try fallbacks(agent: "other") == [])
     }
 
-    @Test func `damaged stored robots.txt rules never point outside their pattern buffer`() throws {
+    @Test func `corrupted stored robots.txt rules never cause an out-of-bounds read`() throws {
         var random = SeededRandom(seed: 1)
         for _ in 0..<500 {
             let found = try fallbacks { bytes in
@@ -43,7 +43,9 @@ struct StoredSiteTests {
         }
     }
 
-    @Test func `a resume examines one deferred URL of a host that is still over its budget`() throws {
+    @Test
+    func `a resume checks only one of the postponed URLs of a host that is still over its page limit`() throws
+    {
         let store = MemoryStore()
         let opening = try RunOpening(
             store, [try CompiledModule(SiteModule(starts: []))], newRun: RunIdentifier(high: 1, low: 2))

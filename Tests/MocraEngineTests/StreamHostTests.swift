@@ -5,7 +5,8 @@ import Testing
 
 @Suite("Hosts in a stream")
 struct StreamHostTests {
-    @Test(arguments: [false, true]) func `a task stream tries an abandoned host again for a later task`(
+    @Test(arguments: [false, true])
+    func `a host abandoned after failures is tried again when a new streamed task names it`(
         isStream: Bool
     )
         throws
@@ -21,7 +22,7 @@ struct StreamHostTests {
         #expect((action == .fetch(RequestID(slot: 0, generation: 0))) == isStream)
     }
 
-    @Test func `a full task backlog admits other hosts only if one host holds most of it`() {
+    @Test func `a full task backlog accepts extra tasks for other hosts only if one host fills most of it`() {
         var share = BacklogShareMachine(backlogMax: 10)
         for number in 0..<5 { share.opened(TaskKey(id: "\(number)"), host: 1) }
         #expect(share.takes([1], openCount: 9) && !share.takes([2], openCount: 10))

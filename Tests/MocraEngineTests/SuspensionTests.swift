@@ -95,7 +95,9 @@ struct SuspensionTests {
     }
 
     @Test(arguments: [false, true])
-    func `with waitsForDecisions, a run waits for all approvals`(isKept: Bool) async throws {
+    func `with waitsForDecisions, a run stays alive until each approval request is decided`(isKept: Bool)
+        async throws
+    {
         let (engine, sink) = try engine(Orders())
         var options = RunOptions()
         options.waitsForDecisions = true
@@ -120,8 +122,9 @@ struct SuspensionTests {
     }
 
     @Test(arguments: [Decision.approve, .reject, .escalate], [false, true])
-    func `an approval that times out gets its default decision`(decision: Decision, isKept: Bool) async throws
-    {
+    func `a step's approval request that times out gets its default decision`(
+        decision: Decision, isKept: Bool
+    ) async throws {
         let store: MemoryStore? = isKept ? MemoryStore() : nil
         let (engine, sink) = try engine(Orders(timeout: .zero, timeoutDecision: decision))
         let summary = try await engine.run(
@@ -136,7 +139,10 @@ struct SuspensionTests {
         #expect(summary.ledger.isBalanced)
     }
 
-    @Test func `inputs suspended for a removed step stay suspended`() async throws {
+    @Test
+    func `inputs that await approval stay suspended when a resumed run no longer has their step`()
+        async throws
+    {
         let store = MemoryStore()
         let (first, _) = try engine(Orders(timeout: .zero, timeoutDecision: .escalate))
         _ = try await first.run(
@@ -149,7 +155,9 @@ struct SuspensionTests {
         #expect(summary.outcome == .suspended && summary.progress.suspended == 2)
     }
 
-    @Test func `a run cannot end during an approval, and accepts none after its end`() async {
+    @Test
+    func `a run cannot complete while an approval is being processed, and accepts none after its end`() async
+    {
         let coordinator = RunCoordinator(laneCount: 1, moduleCount: 1, pagesMax: nil)
         coordinator.addOutstanding(1)
         // A decision arrives just as the last page finishes.
@@ -170,7 +178,7 @@ struct SuspensionTests {
 
     /// Cancels the engine at random moments to simulate crashes, and makes decisions at random.
     @Test(arguments: TestSize.first(2, of: 1...4 as ClosedRange<UInt64>))
-    func `each approved input continues once, despite crashes`(seed: UInt64) async throws {
+    func `each input approved by an operator runs its step once, despite crashes`(seed: UInt64) async throws {
         let store = MemoryStore()
         let site = Orders.site(0..<40)
         var random = RandomSource(seed: seed)

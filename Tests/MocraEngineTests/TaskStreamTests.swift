@@ -78,7 +78,7 @@ struct TaskStreamTests {
         async let summary = engine.run(tasks: tasks)
         producer.yield(StreamTask(id: "first", url: origin.url("/"), meta: ["sku": "7"]))
         #expect(try await eventually { results.lines.count == 1 })
-        // More than the backlog holds.
+        // These tasks exceed the backlog's capacity.
         for id in 0..<200 { producer.yield(StreamTask(id: "\(id % 150)", url: origin.url("/a"))) }
         producer.yield(StreamTask(id: "bad", url: "ftp://127.0.0.1/"))
         producer.finish()
@@ -89,7 +89,8 @@ struct TaskStreamTests {
         #expect(items.lines.count == 152 && tagged.map(\.taskId) == ["first", "first"])
     }
 
-    @Test func aTaskSequencesErrorIsThrownAfterItsEarlierTasksComplete() async throws {
+    @Test("an error from the sequence that supplies tasks is thrown after its earlier tasks complete")
+    func aTaskSequencesErrorIsThrownAfterItsEarlierTasksComplete() async throws {
         let origin = try ScriptedOrigin(["/": .html("a")])
         let directory = try TemporaryDirectory()
         let engine = try engine(items, results, in: directory.path)
@@ -100,7 +101,8 @@ struct TaskStreamTests {
         #expect(try decode(results.lines).map(\.state) == ["completed"])
     }
 
-    @Test func aTaskFollowsItsRedirectsAndStaysOnItsHost() async throws {
+    @Test("a streamed task follows its URL's redirect to another host, but no links off that host")
+    func aTaskFollowsItsRedirectsAndStaysOnItsHost() async throws {
         let site = FakeSite([
             "http://a.test/": .redirect(301, "http://b.test/"),
             "http://b.test/": .page(["/", "/2", "http://c.test/"]),
@@ -141,7 +143,10 @@ struct TaskStreamTests {
         #expect(files[1].allSatisfy { $0.state == "completed" && $0.pages == 6 && $0.items == 6 })
     }
 
-    @Test(arguments: 0..<20 as Range<UInt64>) func aStreamedTaskKeepsToItsPageBudgetAndEndsWithItsLastPage(
+    @Test(
+        "a streamed task stays within its page limit, and completes when its last page does",
+        arguments: 0..<20 as Range<UInt64>)
+    func aStreamedTaskKeepsToItsPageBudgetAndEndsWithItsLastPage(
         seed: UInt64
     ) {
         var (random, machine) = (SeededRandom(seed: seed), TaskPagesMachine())

@@ -92,7 +92,9 @@ struct TrapGuardTests {
         },
     ]
 
-    @Test(arguments: traps) func `a trap ends after some dozens of pages`(_ trap: Kind) throws {
+    @Test(arguments: traps)
+    func `trap detection cuts off an endless series of similar pages within 160 fetches`(_ trap: Kind) throws
+    {
         var host = GuardedHost()
         for number in 0..<2_000 { try host.visit(trap.target(number), trap.html(number)) }
         #expect((80...160).contains(host.fetched), "\(host.fetched) pages")
@@ -127,7 +129,10 @@ struct TrapGuardTests {
         },
     ]
 
-    @Test(arguments: sites) func `the trap guard allows distinct pages and samples only a few`(_ site: Kind)
+    @Test(arguments: sites)
+    func `trap detection allows thousands of distinct pages, and inspects the text of only a few`(
+        _ site: Kind
+    )
         throws
     {
         var host = GuardedHost()
@@ -137,7 +142,7 @@ struct TrapGuardTests {
         if !site.testDescription.contains("sold out") { #expect(host.read <= 8_000 / 16 + 8) }
     }
 
-    @Test func `endless empty pages after a list's last entry are cut off`() throws {
+    @Test func `trap detection cuts off endless empty pages after a list's last entry`() throws {
         var host = GuardedHost()
         for page in 0..<3_000 {
             try host.visit("/list?page=\(page)", filler + (page < 1_000 ? name(page) : "Nothing more here"))
@@ -145,7 +150,10 @@ struct TrapGuardTests {
         #expect((1_050...1_150).contains(host.fetched), "\(host.fetched) pages")
     }
 
-    @Test func `a trap whose pages differ by a timer is cut off, except for links from an index`() throws {
+    @Test
+    func `a crawler trap whose pages differ only by a timing is cut off, except for links from an index`()
+        throws
+    {
         var host = GuardedHost()
         for page in 0..<2_000 { try host.visit("/list?page=\(page)", filler + "took \(9_000 + page) ms") }
         #expect((1_500...1_700).contains(host.fetched))
@@ -153,7 +161,8 @@ struct TrapGuardTests {
         #expect(!host.guardMachine.refuses(url, parent: index))
     }
 
-    @Test func `a trap ends even if each page links to a leaf with new text`() throws {
+    @Test
+    func `a crawler trap is cut off even if each of its pages links to a leaf page with new text`() throws {
         var host = GuardedHost()
         for month in 0..<2_000 {
             guard try host.visit("/month/\(month)", filler) else { break }
@@ -167,7 +176,7 @@ struct TrapGuardTests {
         #expect((1_000...1_700).contains(host.fetched))
     }
 
-    @Test func `several traps on a host do not block its other pages`() throws {
+    @Test func `several crawler traps on one host are blocked without affecting its other pages`() throws {
         var host = GuardedHost()
         for number in 0..<1_000 {
             try host.visit("/login?next=\(number)", "<h1>Log in</h1>" + filler)
@@ -192,7 +201,8 @@ struct TrapGuardTests {
     }
 
     /// No single process sees enough pages to detect the trap.
-    @Test func `a trap ends although its process is killed every sixty pages`() throws {
+    @Test
+    func `a crawler trap is detected even if the crawl is killed and resumed every sixty pages`() throws {
         var known = StoredHost()
         var fetched = 0
         for first in stride(from: 0, to: 2_000, by: 60) {
@@ -225,7 +235,7 @@ struct TrapGuardTests {
             stored == StoredHost(crawlDelayMs: 2_000, blockedUntil: WallClockInstant(milliseconds: 77)))
     }
 
-    @Test func `the trap guard's memory is bounded for any URLs`() throws {
+    @Test func `trap detection uses bounded memory however varied a host's URLs are`() throws {
         var host = GuardedHost()
         for number in 0..<20_000 {
             try host.visit(
@@ -236,7 +246,7 @@ struct TrapGuardTests {
 
     // MARK: The frontier
 
-    @Test func `queued URLs of a detected trap are skipped, but seed URLs are not`() throws {
+    @Test func `queued URLs of a detected crawler trap are skipped, but seed URLs are not`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 0 }
         for number in 0..<300 {
             let url = try WebURL("http://a.test/list?page=\(number + 1)")
@@ -287,7 +297,9 @@ struct TrapGuardPartsTests {
         ("/x?f[1]=2", "/x?f[20]=y"),
         ("/t/abcdefghijklmnopqrstuvwxyz", "/t/zyxwvutsrqponmlkjihgfedcba"),
         ("/s/0f3a99cc71/home.html", "/s/77e1b2c4d5f6/help.html?all"),
-    ]) func `a URL's shape ignores numbers, tokens, values and parameter order`(one: String, other: String)
+    ]) func `trap detection groups URLs that differ only in numbers, tokens or query values and order`(
+        one: String, other: String
+    )
         throws
     {
         #expect(try shape(one) == shape(other))
@@ -296,11 +308,13 @@ struct TrapGuardPartsTests {
     @Test(arguments: [
         ("/item/1", "/items/1"), ("/item/1", "/item/1/"), ("/x?a=1", "/x?b=1"), ("/x?a=1", "/x?a=1&a=1"),
         ("/x?a=1", "/x"), ("/item/one", "/item/two"),
-    ]) func `URLs that name different pages have different shapes`(one: String, other: String) throws {
+    ]) func `trap detection keeps apart URLs with different path words or parameter names`(
+        one: String, other: String
+    ) throws {
         #expect(try shape(one).keys[0] != shape(other).keys[0])
     }
 
-    @Test func `each wider level of a URL's shape covers more paths`() throws {
+    @Test func `each coarser level of a URL pattern in trap detection matches more paths`() throws {
         let (one, other) = (try shape("/a/b/c/d?x=1"), try shape("/a/b/e/f?y=1"))
         #expect((0..<URLShape.levels).map { one.keys[$0] == other.keys[$0] } == [false, false, false, true])
         let beside = try shape("/a/b/c/e")
@@ -315,7 +329,9 @@ struct TrapGuardPartsTests {
         ("/files/a/a/a/a/a/a/a/a.html", false), (String(repeating: "/ab/cd/ef/gh/ij", count: 2), false),
         ((0...50).map { "/p\($0)" }.joined(), true), ((0..<50).map { "/p\($0)" }.joined(), false),
         ("//////", false), ("/", false),
-    ]) func `an endless path is recognized from its URL alone`(path: String, isEndless: Bool) throws {
+    ]) func `a URL with endlessly repeated or too many path segments is recognized as a crawler trap`(
+        path: String, isEndless: Bool
+    ) throws {
         #expect(URLShape.isEndless(try WebURL("http://a.test" + path)) == isEndless)
     }
 
@@ -327,8 +343,9 @@ struct TrapGuardPartsTests {
         ("<p>On 3 May 2024", "<p>On 17 May 2031"), ("<b class=a>x</b>", "<b id=\"z\">x</b>"),
         ("<a href=/1>next</a>", "<a href=/2>Next</a>"), ("<p>token ab12cd34ef", "<p>token 99zz00"),
         ("<img src=/a/logo.png>", "<IMG alt='' src='/b/logo.png?77'>"),
-    ]) func `page text comparison ignores numbers, tokens, tags and links`(one: String, other: String) throws
-    {
+    ]) func `trap detection compares page text without its numbers, tokens, tags and links`(
+        one: String, other: String
+    ) throws {
         #expect(try text(one).pieces == text(other).pieces)
     }
 
@@ -339,7 +356,7 @@ struct TrapGuardPartsTests {
         #expect(try text(one).pieces != text(other).pieces)
     }
 
-    @Test func `page text comparison can ignore words from the decoded URL`() throws {
+    @Test func `trap detection can compare page text without the words that echo the page's URL`() throws {
         let one = try text("<h1>The word: Übung macht</h1><p>word", at: "/word/%C3%9Cbung-macht")
         let other = try text("<h1>The word: silence</h1>", at: "/word/silence")
         #expect(one.pieces.map(\.bare) == other.pieces.map(\.bare) && one.words == other.words)
@@ -359,7 +376,7 @@ struct TrapGuardPartsTests {
         }
     }
 
-    @Test func `page text hashing tolerates random bytes`() throws {
+    @Test func `trap detection's page text hashing tolerates random bytes`() throws {
         var random = SystemRandomNumberGenerator()
         for _ in 0..<2_000 {
             let bytes = (0..<Int.random(in: 0..<60, using: &random)).map { _ in

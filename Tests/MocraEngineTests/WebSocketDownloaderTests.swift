@@ -15,7 +15,7 @@ struct WebSocketDownloaderTests {
         }
     }
 
-    @Test("WebSocket messages form a page, which ends on close or timeout")
+    @Test("the WebSocket downloader collects messages into one response, until a close or timeout")
     func listening() async throws {
         let origin = try await onThread { try WebSocketOrigin() }
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
@@ -48,7 +48,7 @@ struct WebSocketDownloaderTests {
                 return try await listening.value.get()
             }, named: "websocket")
         let summary = try await engine.run(downloader: FakeDownloader(FakeSite([:])))
-        // Three messages and a close; an echo, and then nothing until the time is over; a refusal.
+        // One server sends three messages and closes, one echoes and times out, and one refuses.
         #expect(sink.lines.sorted() == ["\"AAH/\"", "\"hello\"", "\"stays\"", "\"xxxxx\""])
         #expect(summary.errors.values.reduce(0, +) == 1, "\(summary.text())")
         await sockets.shutdown()

@@ -21,15 +21,15 @@ import Testing
         return try await eventually { isResumed.value }
     }
 
-    @Test func `an idle worker does not wait for work once the last busy worker has ended`() async throws {
+    @Test func `an idle worker task exits once the last busy worker of its pool has ended`() async throws {
         #expect(try await resumes { pool in _ = pool.retires(1) })
     }
 
-    @Test func `an idle worker does not wait for work once its pool is cancelled`() async throws {
+    @Test func `an idle worker task stops waiting once its pool is cancelled`() async throws {
         #expect(try await resumes { $0.cancelAll() })
     }
 
-    @Test func `an idle worker does not miss work that arrived while its pool was full`() async throws {
+    @Test func `an idle worker task does not miss work that arrived while its pool was full`() async throws {
         #expect(try await resumes { pool in pool.wake { _ in Task {} } })
     }
 }

@@ -12,13 +12,15 @@ import Testing
         return machine
     }
 
-    @Test func callsBeyondAWorkersPipelineDepthWaitForAnEarlierResponse() {
+    @Test("calls beyond a Python worker's pipeline depth wait for an earlier response")
+    func callsBeyondAWorkersPipelineDepthWaitForAnEarlierResponse() {
         var machine = busy(DispatchMachine.depth + 1)
         let actions = machine.answered(0, atMs: 1)
         #expect(actions == [.deliver(call: DispatchMachine.depth + 1, worker: 0)])
     }
 
-    @Test func repeatedWorkerCrashesFailOnlyTheOldestPendingCall() {
+    @Test("when a Python worker crashes twice, only its oldest pending call fails")
+    func repeatedWorkerCrashesFailOnlyTheOldestPendingCall() {
         var machine = busy(2)
         var actions = machine.exited(0, .crashed, atMs: 1) + machine.becameReady(0, atMs: 2)
         #expect(actions == [.spawn(worker: 0), .deliver(call: 1, worker: 0), .deliver(call: 2, worker: 0)])
@@ -26,7 +28,8 @@ import Testing
         #expect(actions == [.fail(call: 1), .spawn(worker: 0), .deliver(call: 2, worker: 0)])
     }
 
-    @Test func aWorkerCallsTimeoutStartsWhenTheCallsBeforeItHaveFinished() {
+    @Test("a Python worker call's timeout starts when the calls before it have finished")
+    func aWorkerCallsTimeoutStartsWhenTheCallsBeforeItHaveFinished() {
         var machine = busy(2)
         _ = machine.answered(0, atMs: 90)
         #expect(!machine.isHung(0, atMs: 190))
@@ -35,14 +38,16 @@ import Testing
         #expect(!machine.isHung(0, atMs: 10_000))
     }
 
-    @Test func aCancelledCallIsNotDeliveredAgain() {
+    @Test("a cancelled call is not redelivered after its Python worker crashes")
+    func aCancelledCallIsNotDeliveredAgain() {
         var machine = busy(1)
         machine.cancel(1)
         let actions = machine.exited(0, .crashed, atMs: 1)
         #expect(actions.isEmpty)
     }
 
-    @Test func callsFailWhenNoWorkerCanStart() {
+    @Test("calls to a Python spider fail when no worker process can start")
+    func callsFailWhenNoWorkerCanStart() {
         var machine = DispatchMachine(workers: 2, timeoutMs: 100)
         var actions = machine.submit(1, atMs: 0) + machine.exited(0, .failed, atMs: 1)
         #expect(actions == [.spawn(worker: 0), .spawn(worker: 1)])
@@ -50,7 +55,7 @@ import Testing
         #expect(actions == [.fail(call: 1)])
     }
 
-    @Test("later calls for seeds go to the worker that handled the first one")
+    @Test("all calls for a Python spider's seeds go to the worker that handled the first one")
     func seedsStayWithTheirWorker() {
         var machine = DispatchMachine(workers: 2, timeoutMs: 100)
         _ = machine.submit(1, isForSeeds: true, atMs: 0)
@@ -62,7 +67,7 @@ import Testing
 }
 
 @Suite struct WorkerFrameTests {
-    @Test("a worker's frame is decoded when it arrives byte by byte")
+    @Test("a message from a Python worker is decoded when it arrives byte by byte")
     func aFrameArrivesByteByByte() throws {
         let text = String(repeating: "x", count: 5_000)
         let frame = Frame.encoded(.fields(["type": .string("error"), "message": .string(text)]))
@@ -77,7 +82,8 @@ import Testing
         #expect(messages == [.error(call: nil, rest)])
     }
 
-    @Test func anOversizedWorkerFrameIsRefusedFromItsLengthHeaderAlone() {
+    @Test("an oversized message from a Python worker is refused from its length prefix alone")
+    func anOversizedWorkerFrameIsRefusedFromItsLengthHeaderAlone() {
         #expect(throws: ProtocolError.self) {
             var reader = FrameReader()
             reader.append([2, 0, 0, 1])
@@ -85,7 +91,7 @@ import Testing
         }
     }
 
-    @Test("a worker message with a field of the wrong type gives an error that names the field")
+    @Test("a Python worker's message with a wrongly typed field gives an error that names the field")
     func aFieldOfAnotherTypeIsNamed() {
         let value = MessagePackValue.fields(["type": .string("done"), "id": .string("1")])
         #expect(throws: ProtocolError("id: expected an integer")) { try WorkerMessage(value) }

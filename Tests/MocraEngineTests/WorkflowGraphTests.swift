@@ -57,7 +57,7 @@ struct WorkflowGraphTests {
         }
     }
 
-    @Test func `a workflow arrow connects each step on its left to each on its right`() {
+    @Test func `the arrow operator connects each workflow step on its left to each step on its right`() {
         let diamond = Workflow { Entry() --> [Part<A>(), Part<B>()] --> Part<C>() }
         #expect(arrows(diamond) == "entry → a, b; a → c; b → c" && diamond.nodes.count == 4)
         let lines = Workflow {
@@ -70,7 +70,7 @@ struct WorkflowGraphTests {
         #expect(error(diamond) == nil && error(lines) == nil)
     }
 
-    @Test func `a workflow without arrows connects its steps in order`() throws {
+    @Test func `a workflow with no explicit edges connects its steps in the order of declaration`() throws {
         let linear = Workflow {
             Entry()
             Part<A>()
@@ -83,7 +83,8 @@ struct WorkflowGraphTests {
         #expect(graph.passage(from: 1, to: 1) == .back)
     }
 
-    @Test func `a step may send only to a direct successor or back to an earlier step`() throws {
+    @Test
+    func `a workflow step may send input only to a direct successor or back to an earlier step`() throws {
         let graph = try CompiledModule(
             Drawn(workflow: Workflow { Entry() --> [Part<A>(), Part<B>()] --> Part<C>() })
         ).graph

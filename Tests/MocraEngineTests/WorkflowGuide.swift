@@ -114,7 +114,7 @@ private enum WorkflowGuide {
 
 @Suite("Guide: workflows")
 struct WorkflowGuideTests {
-    @Test func `the workflow guide matches the code compiled here, which registers`() throws {
+    @Test func `the workflow guide's examples match compiled code, and its module is valid`() throws {
         let folder = TestData.packageRoot
         let code = try readText(folder + "/Tests/MocraEngineTests/WorkflowGuide.swift").replacing(
             "\n    ", with: "\n")

@@ -22,7 +22,9 @@ struct WorkflowTableTests {
         return try MessagePackDecoder().decode(Joined<Int>.self, from: task.input)
     }
 
-    @Test func `a join fires once, when its rule is met`() throws {
+    @Test
+    func `a workflow's join step runs once, when all, any or a set number of its inputs have arrived`() throws
+    {
         var rows = WorkflowMemory()
         #expect(try rows.add(part(1, .all)) == .waits)
         #expect(try rows.add(part(2, .all)) == .waits)
@@ -37,7 +39,8 @@ struct WorkflowTableTests {
         #expect(rows.openJoins.isEmpty)
     }
 
-    @Test func `a join that still waits at the run's end fires with the parts it has`() throws {
+    @Test
+    func `a join step that is still waiting when the crawl ends runs with the inputs that it has`() throws {
         var rows = WorkflowMemory()
         #expect(try rows.add(part(1, .all)) == .waits)
         #expect(try rows.add(part(5, .end, key: "all")) == .waits)
@@ -53,7 +56,7 @@ struct WorkflowTableTests {
         #expect(try rows.add(part(2, .end, key: "all")) == .waits)
     }
 
-    @Test func `a join fires early when it reaches the maximum number of parts`() throws {
+    @Test func `a join step runs early when it has collected the maximum number of inputs`() throws {
         var rows = WorkflowMemory()
         for number in 1..<OpenJoin.partsMax { #expect(try rows.add(part(number, .end)) == .waits) }
         let full = try #require(try input(rows.add(part(0, .end))))
@@ -61,7 +64,7 @@ struct WorkflowTableTests {
         #expect(try rows.add(part(1, .end)) == .waits)
     }
 
-    @Test func `a step without input starts once`() throws {
+    @Test func `a workflow step that needs no input is started only once`() throws {
         var rows = WorkflowMemory()
         #expect(try rows.start(1) && rows.start(2))
         #expect(try !rows.start(1) && !rows.start(2))
@@ -70,7 +73,7 @@ struct WorkflowTableTests {
     /// Sends parts in random order to random joins. Simulated crashes drop unwritten parts, which are then
     /// sent again, just as the engine refetches a page whose commit was lost.
     @Test(arguments: TestSize.first(5, of: 1...20 as ClosedRange<UInt64>))
-    func `each join part is used once or counted as late, despite crashes`(seed: UInt64) throws {
+    func `each input of a join step is used once or counted as late, despite crashes`(seed: UInt64) throws {
         var random = RandomSource(seed: seed)
         let store = MemoryStore()
         var workflow = StoredWorkflow(store)
@@ -94,7 +97,7 @@ struct WorkflowTableTests {
             try pending.note(step, next)
             switch random.next() % 10 {
             case 0:
-                // The batch is on the disk.
+                // Commits the batch.
                 try store.write(batch, durably: true)
                 batch.removeAll()
                 written.add(pending)
@@ -125,7 +128,8 @@ struct WorkflowTableTests {
     }
 
     /// Decides suspended inputs at random. Simulated crashes drop unwritten changes.
-    @Test(arguments: 1...10) func `each suspended input is decided once, despite crashes`(
+    @Test(arguments: 1...10)
+    func `each input that awaits approval is approved or rejected once, despite crashes`(
         seed: UInt64
     ) throws {
         var random = RandomSource(seed: seed)
@@ -160,7 +164,7 @@ struct WorkflowTableTests {
                     #expect(pending[task.node] == 0)
                     pending[task.node] = 1
                 }
-                // The oldest is the one that was dropped.
+                // A rejection applies to the oldest waiting input.
                 if release.rejected > 0 { pending[try #require(pending.firstIndex(of: 0))] = 2 }
                 #expect(numbers.count - release.ended == pending.count { $0 == 0 })
             }

@@ -96,7 +96,7 @@ struct WorkflowValidationTests {
         #expect(throws: EngineError.module(.noNodes(module: "good"))) { try engine.register(Named<Empty>()) }
     }
 
-    @Test func `workflow steps are found by their key`() throws {
+    @Test func `a compiled module looks up a workflow step's index by its name`() throws {
         enum Two: StepList {
             static func nodes() -> [ErasedNode] { [ErasedNode(Step<NoInput>()), ErasedNode(Step<Int>())] }
         }

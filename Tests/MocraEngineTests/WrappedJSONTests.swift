@@ -15,7 +15,7 @@ struct WrappedJSONTests {
     }
 
     @Test(
-        "JSON is extracted from a response body that wraps it",
+        "JSON is extracted from JSONP, JavaScript, XSSI-prefixed and NDJSON response bodies",
         arguments: [
             (#"cb({"a": 1});"#, "text/javascript", #"{"a":1}"#), ("cb([])", "text/html", "[]"),
             ("cb([1]) // 3 ms", "text/html", "[1]"),
@@ -74,7 +74,8 @@ struct WrappedJSONTests {
         #expect(page.css("script").json("$.id").isEmpty && page.fault != nil)
     }
 
-    @Test func randomTextIsReadOrRefused() throws {
+    @Test("the JSON body, srcset and Link header parsers read or refuse random text without a crash")
+    func randomTextIsReadOrRefused() throws {
         var random = SeededRandom(seed: 1)
         let pieces: [Substring] = "{|}|[|]|(|)|1|\"a\"|:|,|cb|=|;|)]}'|é|%|%C3|%A9| 2x|w|<|>|\"|\n| "
             .split(separator: "|")

@@ -19,7 +19,7 @@ struct CollapsedTextTests {
         return words.filter { !$0.isEmpty }.joined(separator: " ")
     }
 
-    @Test func `white space of every kind is one space, wherever texts are cut`() {
+    @Test func `extracted text collapses each run of white space to one space, even across text nodes`() {
         var random = RandomSource(seed: 7)
         let pieces = [
             "a", "word", "a longer word without an end", " ", "  ", "\n", "\t", "\u{A0}", "\u{2003}",

@@ -81,7 +81,8 @@ import Testing
         #expect(facts.title?.hasPrefix("T") == true)
     }
 
-    @Test func decodesWindows1252AsBrowsersDo() throws {
+    @Test("a page labelled us-ascii is decoded as windows-1252, as in browsers")
+    func decodesWindows1252AsBrowsersDo() throws {
         let bytes = Array("<title>".utf8) + Array(0x80...0xFF) + Array("</title>".utf8)
         let title = try Extraction.facts(bytes, charset: "us-ascii").title ?? ""
         #expect(title.unicodeScalars.count == 128)
@@ -90,6 +91,7 @@ import Testing
     }
 
     @Test(
+        "page titles in legacy encodings such as Shift_JIS and KOI8-R are decoded",
         arguments: [
             ("shift_jis", [0x93, 0xFA, 0x96, 0x7B], "日本"), ("euc-jp", [0xC6, 0xFC, 0xCB, 0xDC], "日本"),
             ("gb2312", [0xC8, 0xD5, 0xB1, 0xBE], "日本"), ("big5", [0xA4, 0xE9, 0xA5, 0xBB], "日本"),
@@ -107,7 +109,9 @@ import Testing
     }
 
     /// html5lib expects windows-1252 for a page without a declaration, where the prescan returns nil.
-    @Test(.enabled(if: TestData.directory("html/encoding") != nil, "the html5lib test data is not there"))
+    @Test(
+        "the HTML charset prescan agrees with html5lib's test data",
+        .enabled(if: TestData.directory("html/encoding") != nil, "the html5lib test data is not there"))
     func prescanAgreesWithHTML5Lib() throws {
         let directory = try #require(TestData.directory("html/encoding"))
         var cases = 0
@@ -131,7 +135,7 @@ import Testing
         #expect(cases > 60)
     }
 
-    /// What a browser would ask for: path and fragment in UTF-8, the query in the page's encoding.
+    /// As in a browser, the path and fragment use UTF-8, and the query uses the page's encoding.
     @Test(
         "a link's query is written in the encoding of its page",
         arguments: [

@@ -59,7 +59,7 @@ import Testing
         #expect(enough.links.count == 10 && !enough.isTruncated)
     }
 
-    @Test("links under a very long base URL stop at the limit on link bytes")
+    @Test("link extraction stops at its byte limit when a very long base URL inflates every link")
     func aLongBaseDoesNotMultiply() throws {
         let base = "<base href='http://h.example/\(String(repeating: "b", count: 60_000))/'>"
         let limits = ExtractionLimits()
@@ -97,7 +97,7 @@ import Testing
     }
 
     @Test(
-        "a page that repeats one markup fragment stays within the CPU limit",
+        "link extraction stays within its CPU limit on a page that repeats one markup fragment",
         arguments: [
             "<", "</", "<!", "<!-", "<!--", "<!-->", "<?", "<a", "<a ", "<a href='", "<a href=\"&", "&", "&#",
             "&#x", "&a;",
@@ -145,7 +145,7 @@ import Testing
     }
 
     @Test(
-        "random bytes yield only HTTP links, and no crash",
+        "link extraction from random bytes yields only HTTP links, and does not crash",
         arguments: TestSize.first(2, of: 0..<8 as Range<UInt64>))
     func randomBytes(_ seed: UInt64) throws {
         var random = SeededRandom(seed: seed)

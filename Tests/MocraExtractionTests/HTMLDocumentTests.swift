@@ -41,7 +41,7 @@ import Testing
         #expect(try document("<table><tr><td>1<td>2").css("tr")[0].text == "1 2")
     }
 
-    @Test("a selection whose text is far larger than its page fails as too costly")
+    @Test("a CSS selection whose text would be far larger than the page fails as too costly")
     func fewBytesCannotAskForAnyAmountOfText() throws {
         let tag = "<p><a href='" + String(repeating: "x", count: 100_000) + "'>"
         let document = try document(tag + String(repeating: "<p>x", count: 10_000))

@@ -150,7 +150,7 @@ func refusal(_ make: () throws -> Void) -> (offset: Int, reason: String)? {
         #expect(hostile.json("$[?match(@.t, @.p)]").isEmpty && hostile.fault != nil)
     }
 
-    /// Which texts are regular expressions of RFC 9485, and what they match as a whole.
+    /// Each row has a pattern, a text, and whether the pattern matches the whole text.
     @Test(
         "JSONPath's match() follows the regular expressions of RFC 9485",
         arguments: [

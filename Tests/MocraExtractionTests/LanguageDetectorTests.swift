@@ -10,7 +10,8 @@ struct LanguageDetectorTests {
         try LanguageDetector.shared.get().language(of: Array(bytes), isHTML: isHTML)
     }
 
-    @Test func `the text decides, and not the markup or the declared language`() throws {
+    @Test
+    func `language detection uses a page's visible text, not its scripts or its lang attribute`() throws {
         let script = String(repeating: "the quick function returns the value of this element; ", count: 20)
         let page = "<html lang=en-US><script>\(script)</script><p>\(String(repeating: german, count: 5))"
         #expect(try language(page.utf8, isHTML: true) == "de")
@@ -23,7 +24,8 @@ struct LanguageDetectorTests {
         for text in ["", "12 34 56", "<p>"] { #expect(try language(text.utf8, isHTML: true) == nil) }
     }
 
-    @Test func `controls, noncharacters and broken bytes do not hide a text`() throws {
+    @Test
+    func `language detection works despite control characters and invalid UTF-8 around the text`() throws {
         var random = SeededRandom(seed: 1)
         let scalars: [UInt32] = [0, 1, 0x7F, 0x85, 0xFDD0, 0xFFFE, 0x1FFFF, 0x10FFFF]
         let odd: [UInt8] = scalars.compactMap { Unicode.Scalar($0) }.flatMap { Array($0.utf8) }

@@ -164,7 +164,8 @@ struct RobotsFilesTests {
         #expect(try rules(file, for: token).crawlDelay == seconds.map { .seconds($0) })
     }
 
-    @Test func crawlDelayDoesNotDisturbRules() throws {
+    @Test("a Crawl-delay line in robots.txt does not change which rules apply to each user agent")
+    func crawlDelayDoesNotDisturbRules() throws {
         #expect(try !rules("crawl-delay-group-merging.txt", for: "mybot").allows("/private/"))
         #expect(try rules("crawl-delay-group-merging.txt", for: "mybot").allows("/login/"))
         #expect(try !rules("crawl-delay-group-merging.txt", for: "yourbot").allows("/login/"))

@@ -36,7 +36,7 @@ struct RobotsHostileTests {
         #expect(rules(comment).allows(target) == !matches)
     }
 
-    /// §2.2.4: other records do not end a group, wherever they stand.
+    /// RFC 9309 §2.2.4: other records do not end a group, wherever they appear.
     @Test("Sitemap lines apply to all user agents, and do not end a group")
     func sitemapsBelongToNobody() {
         let parsed = rules(
@@ -161,7 +161,7 @@ struct RobotsHostileTests {
 
     // MARK: Random input
 
-    /// A cut anywhere gives rules, and never more of them than the whole file has.
+    /// Each truncated file parses, and never has more rules than the whole file.
     @Test("a robots.txt truncated at any byte parses without gaining rules")
     func everyTruncationIsRead() {
         let text = Array(

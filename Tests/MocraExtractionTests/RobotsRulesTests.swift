@@ -137,7 +137,8 @@ struct RobotsRulesTests {
         #expect(rules("User-agent: mybot\n" + lines).allows(target) == expected)
     }
 
-    @Test func theRobotsFileIsAlwaysAllowed() {
+    @Test("/robots.txt itself is allowed even when the rules disallow everything")
+    func theRobotsFileIsAlwaysAllowed() {
         #expect(RobotsRules.disallowAll.allows("/robots.txt"))
         #expect(!RobotsRules.disallowAll.allows("/robots.txt.bak"))
         #expect(!RobotsRules.disallowAll.allows("/") && !RobotsRules.disallowAll.allows(""))

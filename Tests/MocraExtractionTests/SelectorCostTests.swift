@@ -14,7 +14,7 @@ struct SelectorCostTests {
     }
 
     @Test(
-        "XPath queries on a table of 20,000 rows stay within the step limit",
+        "XPath queries on a table of 20,000 rows stay within the selector engine's work limit",
         arguments: [
             "//tr//a/@href", "//td/..", "//td[1] | //tr/td[not(a)]", "//tr/following-sibling::tr",
             "//tr/following-sibling::tr[td][1]", "//tr/preceding-sibling::tr",
@@ -25,14 +25,14 @@ struct SelectorCostTests {
     func xpath(_ expression: String) throws { #expect(try document().xpath(expression).count == Self.rows) }
 
     @Test(
-        "CSS selectors on a table of 20,000 rows stay within the step limit",
+        "CSS selectors on a table of 20,000 rows stay within the selector engine's work limit",
         arguments: [
             "tr:first-child ~ tr", "tr:has(th) ~ tr ~ tr a, tr:nth-child(2) a", "tr:has(~ tr:last-child)",
             "tr:not(:has(~ .none)):has(a)", "table:has(tr:last-child) td:has(a)",
         ])
     func css(_ selector: String) throws { #expect(try document().css(selector).count == Self.rows) }
 
-    @Test("searches repeated from each of 20,000 rows stay within the step limit")
+    @Test("a selector evaluated from each of 20,000 table rows stays within the work limit")
     func searchesFromEachRow() throws {
         let document = try document()
         let complete = document.css("tr:has(a)").count { row in
@@ -42,7 +42,8 @@ struct SelectorCostTests {
         #expect(complete == Self.rows && document.fault == nil)
     }
 
-    @Test func aFilterEvaluatesAnAbsoluteQueryOnce() throws {
+    @Test("a JSONPath filter evaluates a root query once, not for each element of a large array")
+    func aFilterEvaluatesAnAbsoluteQueryOnce() throws {
         let document = try JSONDocument("[" + String(repeating: "1,", count: Self.rows) + "2]")
         #expect(document.json("$[?@ < $[-1] && count($[*]) > 1]").count == Self.rows)
     }

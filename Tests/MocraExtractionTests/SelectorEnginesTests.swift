@@ -65,7 +65,10 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(300))) func cssFindsWhatXPathFinds() async throws {
+    @Test(
+        "equivalent CSS and XPath selectors find the same elements in real and corrupted pages",
+        .timeLimit(.minutes(300)))
+    func cssFindsWhatXPathFinds() async throws {
         let files = try DocumentationPages.files()
         let count = Self.pagesWanted ?? 200
         let seed = Self.pagesWanted == nil ? UInt64.random(in: 0...UInt64.max) : 9_535

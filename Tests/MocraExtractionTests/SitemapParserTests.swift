@@ -82,7 +82,7 @@ struct SitemapParserTests {
     }
 
     @Test(
-        "a sitemap entry's own element decides its kind, whatever the root element",
+        "a sitemap's <url> entry is a page and its <sitemap> entry a sitemap, under any root element",
         arguments: [
             (
                 "<sitemapindex><sitemap><loc>http://h/s</loc></sitemap></sitemapindex>",
@@ -270,7 +270,8 @@ struct SitemapParserTests {
         }
     }
 
-    @Test func damagedGzipIsAnError() throws {
+    @Test("a sitemap with corrupt gzip data gives an error")
+    func damagedGzipIsAnError() throws {
         var packed = try Gzip.compress(Array(urlset("<url><loc>http://h/1</loc></url>").utf8))
         packed[packed.count / 2] ^= 0xFF
         #expect(ReadSitemap(packed).error == .corrupt)
@@ -292,7 +293,8 @@ struct SitemapParserTests {
         #expect(read.locations == ["http://h/&lol9;&x;"])
     }
 
-    @Test func aGzipBombIsRefused() throws {
+    @Test("a gzipped sitemap that is a decompression bomb is refused")
+    func aGzipBombIsRefused() throws {
         let bomb = try Gzip.compress([UInt8](repeating: 0x20, count: 8 << 20))
         #expect(ReadSitemap(bomb).error == .bomb)
         var limits = SitemapLimits()

@@ -34,7 +34,7 @@ struct UsagePreferencesTests {
             ("train-ai=n, a=\"open", "", true), ("train-ai=n, a=1.2345", "", true),
             ("train-ai=n, a=%\"%ff\"", "", true), ("train-ai=n, é=1", "", true),
         ] as [(String, String, Bool)])
-    func `a Content-Usage value is a structured dictionary`(
+    func `a Content-Usage header is parsed as a strict structured-field dictionary of opt-outs`(
         value: String, purposes: String, isMalformed: Bool
     ) {
         let statement = UsageStatement(.contentUsage, value, from: .header)
@@ -51,7 +51,9 @@ struct UsagePreferencesTests {
             ("ai-train=maybe, search=no", "search", true), ("ai-train", "", true), ("", "", false),
             ("ai-train=, search=no", "search", true), ("not-ai-train=no", "", false),
         ] as [(String, String, Bool)])
-    func `a Content-Signal value is read leniently`(value: String, purposes: String, isMalformed: Bool) {
+    func `a Content-Signal header's AI opt-outs are read despite odd case, spacing and separators`(
+        value: String, purposes: String, isMalformed: Bool
+    ) {
         let statement = UsageStatement(.contentSignal, value, from: .header)
         #expect(reserved([statement]) == purposes)
         #expect(statement.isMalformed == isMalformed)
@@ -79,7 +81,7 @@ struct UsagePreferencesTests {
                 "/", "ai-input search"
             ),
         ] as [(String, String, String)])
-    func `robots.txt applies the longest path of the crawler's groups`(
+    func `the longest matching path wins among robots.txt's Content-Usage and Content-Signal rules`(
         rules: String, path: String, purposes: String
     ) {
         for ending in ["\n", "\r\n"] {
@@ -88,7 +90,8 @@ struct UsagePreferencesTests {
         }
     }
 
-    @Test func `only Content-Signal counts before the first group`() {
+    @Test
+    func `before the first User-agent line of robots.txt, Content-Signal applies but not Content-Usage`() {
         let rules = robots(
             "Content-Usage: search=n\nContent-Signal: ai-train=no\nUser-agent: mocra\nAllow: /")
         #expect(reserved(rules.statements(for: "/")) == "ai-train")
@@ -98,7 +101,9 @@ struct UsagePreferencesTests {
         ("/free/a", ""), ("/a/b/c", "ai-train ai-input"), ("/x.jpg", ""), ("/bad", ""),
         ("/z", "ai-train ai-input"),
     ])
-    func `the first matching rule of tdmrep.json applies`(path: String, purposes: String) {
+    func `the first matching rule of tdmrep.json decides whether a path opts out of AI use`(
+        path: String, purposes: String
+    ) {
         let entries = [
             ("/free/", "0"), ("/a/", "1"), ("/a/b/", "0"), ("/*.jpg$", "0"), ("/bad", "true"), ("/", "1"),
         ]
@@ -114,7 +119,9 @@ struct UsagePreferencesTests {
             (["0", "0", " 1 "], true), (["1", "2", ""], true), ([nil, "yes", nil], false),
             (["1", nil, "0"], false),
         ] as [([String?], Bool)])
-    func `a valid TDMRep value supersedes those of earlier sources`(values: [String?], isReserved: Bool) {
+    func `a valid TDMRep opt-out value in HTML overrides the header's, which overrides tdmrep.json`(
+        values: [String?], isReserved: Bool
+    ) {
         var preferences = UsagePreferences()
         for case (let value?, let source) in zip(values, [UsageStatement.Source.wellKnown, .header, .html]) {
             preferences.add([UsageStatement(.tdmReservation, value, from: source)])

@@ -32,7 +32,7 @@ private func sample() -> Envelope {
         if: mocra_allocation_count_available(),
         "allocations cannot be counted: a sanitizer has malloc for itself, or the C library is not glibc"))
 struct CodecAllocationTests {
-    @Test("encoding an envelope into the caller's buffer does not allocate")
+    @Test("encoding a message envelope into the caller's buffer does not allocate")
     func anEnvelopeIsWrittenWithoutAny() throws {
         let envelope = sample()
         var buffer = [UInt8](repeating: 0, count: 1024)
@@ -44,7 +44,7 @@ struct CodecAllocationTests {
         #expect(allocations { count = envelope.encodedMessagePack().count } >= 1000)
     }
 
-    @Test("reading an envelope's view or route does not allocate")
+    @Test("reading a message envelope in place, or only its routing fields, does not allocate")
     func viewAndRouteAreReadWithoutAny() throws {
         let bytes = sample().encodedMessagePack()
         var sum = 0

@@ -48,20 +48,20 @@ private struct BrokenStore: BlobStore {
         }
     }
 
-    @Test("task messages survive a round trip in both codecs")
+    @Test("task messages survive a round trip through MessagePack and JSON")
     func tasksComeBack() throws { try comesBack(TaskMessage.random) }
-    @Test("request messages survive a round trip in both codecs")
+    @Test("request messages survive a round trip through MessagePack and JSON")
     func requestsComeBack() throws { try comesBack(RequestMessage.random) }
-    @Test("response messages survive a round trip in both codecs")
+    @Test("response messages survive a round trip through MessagePack and JSON")
     func responsesComeBack() throws { try comesBack(ResponseMessage.random) }
-    @Test("parse messages survive a round trip in both codecs")
+    @Test("parse messages survive a round trip through MessagePack and JSON")
     func parsesComeBack() throws { try comesBack(ParseMessage.random) }
-    @Test("error messages survive a round trip in both codecs")
+    @Test("error messages survive a round trip through MessagePack and JSON")
     func errorsComeBack() throws { try comesBack(ErrorMessage.random) }
-    @Test("dead-letter messages survive a round trip in both codecs")
+    @Test("dead-letter messages survive a round trip through MessagePack and JSON")
     func deadLettersComeBack() throws { try comesBack(DeadLetterMessage.random) }
 
-    @Test("a JSON envelope embeds its message as a JSON object")
+    @Test("a JSON message envelope embeds its payload as a readable JSON object")
     func messagesAreReadableInJSON() throws {
         var carrier = envelope(.request)
         var message = RequestMessage()
@@ -75,7 +75,7 @@ private struct BrokenStore: BlobStore {
                     + #""headers":[["Accept","*/*"]]}}"#), "\(text)")
     }
 
-    @Test("a message's unknown fields are skipped")
+    @Test("decoding a request message skips fields that it does not know")
     func newerFieldsArePassedOver() throws {
         let bytes = encoded { writer in
             writer.writeMapHeader(count: 3)
@@ -118,7 +118,7 @@ private struct BrokenStore: BlobStore {
         #expect(throws: EnvelopeError.unordered(field: 0, offset: 6)) { _ = try RequestMessage(bytes.span) }
     }
 
-    @Test("reading an envelope's message as another kind is an error")
+    @Test("reading a message envelope as the wrong message type is an error")
     func otherKindsAreRefused() {
         #expect(throws: EnvelopeError.otherKind(expected: .task, found: .parse)) {
             _ = try envelope(.parse).message(as: TaskMessage.self)
@@ -127,7 +127,7 @@ private struct BrokenStore: BlobStore {
 
     // MARK: Payloads
 
-    @Test("a payload is inline, compressed or a blob, depending on its size")
+    @Test("a message's payload is inline, compressed or stored as a blob, depending on its size")
     func sizeDecidesWhereThePayloadGoes() throws {
         let folder = try TemporaryDirectory()
         let store = try FileBlobStore(folder: folder.file("blobs"))
@@ -157,7 +157,7 @@ private struct BrokenStore: BlobStore {
         }
     }
 
-    @Test("an incompressible payload stays inline")
+    @Test("a message payload that compression does not shrink is stored uncompressed")
     func whatDoesNotPackIsNotPacked() throws {
         var random = SeededRandom(seed: 2)
         let noise = (0..<2000).map { _ in UInt8.random(in: 0...255, using: &random) }

@@ -5,7 +5,7 @@ import Testing
 @Suite("Envelopes beside Python's libraries")
 struct EnvelopePeerTests {
     @Test(
-        "Python's MessagePack libraries re-encode envelopes to the same bytes",
+        "Python's MessagePack libraries re-encode our message envelopes to the same bytes",
         arguments: ["msgpack", "ormsgpack"])
     func envelopes(library: String) async throws {
         let seed = UInt64.random(in: 0 ... .max)

@@ -43,7 +43,9 @@ private let id: Pair =
 private let created: Pair = (15, { $0.write(5) })
 
 @Suite struct EnvelopeTests {
-    @Test("random envelopes survive a round trip", arguments: EnvelopeCodec.allCases)
+    @Test(
+        "random message envelopes survive a round trip through MessagePack and JSON",
+        arguments: EnvelopeCodec.allCases)
     func anyEnvelopeComesBack(_ codec: EnvelopeCodec) throws {
         let seed = UInt64.random(in: 0...(.max))
         var random = SeededRandom(seed: seed)
@@ -61,7 +63,8 @@ private let created: Pair = (15, { $0.write(5) })
     }
 
     @Test(
-        "an envelope that is truncated or has a trailing byte is refused", arguments: EnvelopeCodec.allCases)
+        "a message envelope that is truncated or has a trailing byte is refused",
+        arguments: EnvelopeCodec.allCases)
     func anyCutFailsCleanly(_ codec: EnvelopeCodec) throws {
         var random = SeededRandom(seed: 4)
         for _ in 0..<TestSize.pick(12, full: 60) {
@@ -80,7 +83,7 @@ private let created: Pair = (15, { $0.write(5) })
         }
     }
 
-    @Test("a mutated envelope is refused, or survives a round trip")
+    @Test("a randomly corrupted message envelope is refused, or survives a round trip")
     func anyChangeIsReadOrRefused() throws {
         let seed = UInt64.random(in: 0...(.max))
         var random = SeededRandom(seed: seed)
@@ -107,7 +110,7 @@ private let created: Pair = (15, { $0.write(5) })
 
     /// Fields in their shortest encoding take a fast path. A longer encoding of the first key forces the
     /// whole envelope onto the general path.
-    @Test("the fast and general envelope decoders give the same values and errors")
+    @Test("the fast-path and general decoders of message envelopes give the same values and errors")
     func bothWaysOfReadingAgree() throws {
         let seed = UInt64.random(in: 0...(.max))
         var random = SeededRandom(seed: seed)
@@ -159,7 +162,7 @@ private let created: Pair = (15, { $0.write(5) })
         }
     }
 
-    @Test("bytes after an envelope's map are not read as a field")
+    @Test("bytes after a message envelope's MessagePack map are not read as a field")
     func whatStandsBehindTheMapIsNoField() throws {
         // The header declares two fields, so what looks like a third is trailing data.
         let bytes = Array(map([version, kind]) + [4, 0xa1, 0x61])
@@ -169,7 +172,8 @@ private let created: Pair = (15, { $0.write(5) })
         #expect(fault(of: bytes) == .messagePack(MessagePackError(.trailingBytes, at: 5)))
     }
 
-    @Test func anEnvelopeEncodesIntoTheCallersBufferOrThrowsIfItIsTooSmall() throws {
+    @Test("a message envelope encodes into the caller's buffer, or throws if that is too small")
+    func anEnvelopeEncodesIntoTheCallersBufferOrThrowsIfItIsTooSmall() throws {
         let envelope = plain()
         var buffer = [UInt8](repeating: 0xaa, count: 200)
         let count = try envelope.encode(into: buffer.mutableSpan)
@@ -182,7 +186,7 @@ private let created: Pair = (15, { $0.write(5) })
     }
 
     /// Other programs and queued messages depend on these exact bytes.
-    @Test("an envelope's MessagePack and JSON encodings are stable")
+    @Test("a message envelope's MessagePack and JSON encodings match fixed bytes")
     func theFormIsFixed() {
         var form: [UInt8] = [0x89, 0x00, 0x01, 0x01, 0x02, 0x02, 0xfd]
         form += [0x04, 0xa4] + Array("demo".utf8)
@@ -200,7 +204,7 @@ private let created: Pair = (15, { $0.write(5) })
                 + #""payload":"AQID"}"#)
     }
 
-    @Test("an envelope's absent optional fields decode as empty")
+    @Test("a message envelope's absent optional fields decode as empty")
     func whatIsNotThereIsEmpty() throws {
         let envelope = try Envelope(map([version, kind, id, created]).span)
         #expect(envelope.kind == .request)
@@ -212,7 +216,7 @@ private let created: Pair = (15, { $0.write(5) })
         #expect(try Envelope(json: Array(json.utf8).span).kind == .task)
     }
 
-    @Test("an envelope's unknown fields are skipped")
+    @Test("decoding a message envelope skips unknown fields")
     func whatIsNotKnownIsPassedOver() throws {
         let more: Pair =
             (
@@ -311,7 +315,7 @@ private let created: Pair = (15, { $0.write(5) })
     }
 
     /// Swift's strings would treat these two names as equal.
-    @Test("canonically equivalent JSON names are not duplicates")
+    @Test("JSON keys that differ only in Unicode normalization are not refused as duplicates")
     func namesAreComparedByTheirBytes() throws {
         let names = "\"\u{e9}\":1,\"e\u{301}\":2"
         let json = "{\(names),\"version\":1,\"kind\":\"task\",\"created\":3,\"id\":\"\(plain().id)\"}"
@@ -336,7 +340,8 @@ private let created: Pair = (15, { $0.write(5) })
         }
     }
 
-    @Test func anEnvelopeIsOneLineOfJSON() throws {
+    @Test("a message envelope encodes as one line of JSON, even if its payload has line breaks")
+    func anEnvelopeIsOneLineOfJSON() throws {
         var envelope = plain()
         envelope.payload = .inline(Array("{\n\"a\":\r1}".utf8))
         let text = envelope.encodedJSON()
@@ -344,13 +349,14 @@ private let created: Pair = (15, { $0.write(5) })
         #expect(try Envelope(text.span) == envelope)
     }
 
-    @Test func deepJSONIsRefused() {
+    @Test("a JSON envelope that is nested too deeply or has invalid UTF-8 is refused")
+    func deepJSONIsRefused() {
         let text = #"{"a":"# + String(repeating: "[", count: 100_000)
         #expect(fault(of: Array(text.utf8)) == .json(.tooDeep, offset: 5 + 127))
         #expect(fault(of: Array("{\"a\":\"".utf8) + [0xff, 0x22, 0x7d]) == .json(.invalidString, offset: 0))
     }
 
-    @Test("an envelope's route is read without decoding the rest")
+    @Test("a message envelope's routing fields can be read without decoding the rest")
     func theRouteIsReadAlone() throws {
         var envelope = plain()
         envelope.notBefore = 9
@@ -375,7 +381,7 @@ private let created: Pair = (15, { $0.write(5) })
         }
     }
 
-    @Test("the route of a random envelope matches the envelope's fields")
+    @Test("the routing fields read from a random encoded envelope match the original's")
     func routeAndViewAgree() throws {
         var random = SeededRandom(seed: 11)
         for _ in 0..<1000 {

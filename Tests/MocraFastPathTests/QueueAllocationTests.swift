@@ -62,7 +62,7 @@ struct QueueAllocationTests {
                 _ = queue.trySend(from: &ring)
                 _ = queue.trySend(Message(number), lane: 1)
                 _ = queue.tryReceiveBatch(into: &ring)
-                // Past the bound, so that some are refused and some are shed.
+                // These sends exceed the queue's capacity, so some are refused and some are shed.
                 for lane in 0..<80 { _ = queue.trySend(Message(lane), lane: 2) }
                 for lane in 0..<3 { _ = queue.trySend(Message(number), lane: lane, shedding: &shed) }
                 while shed.popFirst() != nil {}
@@ -109,14 +109,16 @@ struct QueueAllocationTests {
     private static let warmUp = 20_000
     private static let measured = 50_000
 
-    @Test("passing messages between two loops does not allocate, even with waits", arguments: [1, 4])
+    @Test(
+        "passing queue messages between two I/O loops does not allocate, even when they wait",
+        arguments: [1, 4])
     func handingOnBetweenLoopsNeedsNone(batch: Int) async throws {
         let counts = try await handOn(batch: batch, plants: false)
         #expect(counts.sender == 0 && counts.receiver == 0)
         #expect(counts.waits > 100, "waiting is a part of it")
     }
 
-    @Test("a sender's allocations are counted only on the sender's thread")
+    @Test("the allocation counter attributes a queue sender's allocations only to the sender's thread")
     func anAllocationAMessageIsSeenOnItsThread() async throws {
         let counts = try await handOn(batch: 4, plants: true)
         #expect(counts.sender >= UInt64(Self.measured))

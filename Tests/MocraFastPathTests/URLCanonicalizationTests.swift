@@ -18,7 +18,7 @@ struct URLCanonicalizationTests {
     }
 
     @Test(
-        "the unreserved rule decodes only escapes of unreserved characters",
+        "URL canonicalisation decodes percent escapes of unreserved characters only",
         arguments: [
             ("http://h/%7euser/%41%2d%5F%2e%30", "http://h/~user/A-_.0"),
             ("http://%75:%70%2F@h:81/?%61=%62&c%3D#%7E", "http://u:p%2F@h:81/?a=b&c%3D#~"),
@@ -35,7 +35,7 @@ struct URLCanonicalizationTests {
     }
 
     @Test(
-        "the query-order rule sorts parameters by name, and keeps the order of equal names",
+        "URL canonicalisation sorts query parameters by name, and keeps the order of equal names",
         arguments: [
             ("http://h/?b=2&a=1&b=1&a", "http://h/?a=1&a&b=2&b=1"), ("http://h/?b&&a&", "http://h/?a&b"),
             ("http://h/?&&", "http://h/"), ("http://h/?", "http://h/?"), ("http://h/", "http://h/"),
@@ -53,7 +53,7 @@ struct URLCanonicalizationTests {
     }
 
     @Test(
-        "the tracking rule removes tracking parameters and keeps the others",
+        "URL canonicalisation removes tracking parameters such as utm_source, and keeps the others",
         arguments: [
             ("http://h/?utm_source=x&a=1&utm_Medium=y&gclid=z", "http://h/?a=1"),
             ("http://h/?utm_source=x", "http://h/"), ("http://h/?utm_source=x#f", "http://h/#f"),
@@ -78,7 +78,7 @@ struct URLCanonicalizationTests {
     }
 
     @Test(
-        "the trailing-slash rule trims a path but keeps the root",
+        "URL canonicalisation trims a path's trailing slashes, but keeps the root path",
         arguments: [
             ("http://h/a/", "http://h/a"), ("http://h/a//", "http://h/a"), ("http://h/", "http://h/"),
             ("http://h//", "http://h/"), ("http://h/a/?b/", "http://h/a?b/"),

@@ -77,7 +77,8 @@ func withoutLoneSurrogates(_ json: [UInt8]) -> [UInt8] {
 @Suite(
     "URL Standard test data", .enabled(if: TestData.directory("url") != nil, "the url test data is absent"))
 struct URLDataTests {
-    @Test func everyCaseParsesAsTheStandardSays() throws {
+    @Test("URLRecord passes every parsing test of the WHATWG URL Standard")
+    func everyCaseParsesAsTheStandardSays() throws {
         let tests = try urlTestCases("urltestdata.json", as: URLTestCase.self)
         for test in tests {
             let input = test.input.debugDescription
@@ -110,7 +111,8 @@ struct URLDataTests {
     }
 
     /// WebURL is the parser on the hot path, and supports only http and https.
-    @Test func everyHTTPCaseParsesAsTheStandardSays() throws {
+    @Test("WebURL passes the URL Standard's http and https tests, and refuses other schemes")
+    func everyHTTPCaseParsesAsTheStandardSays() throws {
         var parsed = 0, failed = 0, refused = 0
         for test in try urlTestCases("urltestdata.json", as: URLTestCase.self) {
             let input = test.input.debugDescription
@@ -197,7 +199,9 @@ struct URLDataTests {
         }
     }
 
-    @Test(arguments: [("toascii.json", 87), ("IdnaTestV2.json", 2671)])
+    @Test(
+        "host names convert to ASCII as in the URL Standard's IDNA test data",
+        arguments: [("toascii.json", 87), ("IdnaTestV2.json", 2671)])
     func everyHostMapsAsTheStandardSays(_ file: String, _ count: Int) throws {
         let tests = try urlTestCases(file, as: ToASCIICase.self)
         for test in tests {

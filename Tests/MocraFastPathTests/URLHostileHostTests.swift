@@ -36,7 +36,7 @@ struct URLHostileHostTests {
     }
 
     /// Distinct code points, ascending or descending, are the worst case for Punycode.
-    @Test("the longest labels of distinct code points are processed without hanging")
+    @Test("Punycode conversion of worst-case host labels at the length limit does not hang")
     func labelsOfDifferentCodePointsEnd() throws {
         let codes = (0x4E00..<(0x4E00 + UInt32(WebURL.labelScalarsMax))).compactMap(Unicode.Scalar.init)
         for label in [codes, codes.reversed()] {
@@ -47,7 +47,7 @@ struct URLHostileHostTests {
         }
     }
 
-    @Test("normalisation puts 20,000 combining marks in canonical order")
+    @Test("IDNA normalisation puts 20,000 combining marks in canonical order")
     func marksAreOrderedWithoutEnd() {
         var random = SeededRandom(seed: 5)
         let marks = (0x300..<0x370 as Range<UInt32>).filter { $0 != 0x34F }
@@ -95,7 +95,8 @@ struct URLParserTwinTests {
     ]
 
     @Test(
-        "WebURL and URLRecord agree on mutated URLs", arguments: TestSize.first(1, of: [UInt64(31), 32, 33]))
+        "the two URL parsers, WebURL and URLRecord, agree on mutated URLs",
+        arguments: TestSize.first(1, of: [UInt64(31), 32, 33]))
     func agree(_ seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let place = "https://u:p@base.example:8443/x/y/z?q#f"

@@ -59,7 +59,7 @@ struct URLIDNATests {
         #expect(throws: MocraFastPath.URLError.invalidHost(text)) { try WebURL("http://\(text)/x") }
     }
 
-    @Test("the label length limit applies only to international labels")
+    @Test("the length limit on a host's labels applies only to non-ASCII labels")
     func labelsAreBounded() throws {
         let most = WebURL.labelScalarsMax
         let long = String(repeating: "é", count: most)
@@ -178,7 +178,8 @@ struct IDNATablesTests {
         #expect(tables.properties(0x3347A).status == .disallowed)
     }
 
-    @Test func everyScalarNormalisesAsInFoundation() {
+    @Test("IDNA's NFC normalisation of each Unicode scalar matches Foundation's")
+    func everyScalarNormalisesAsInFoundation() {
         for scalar in Self.settled where scalar.value > 0x7F {
             let ours = IDNANormalization.composed([scalar.value], .shared)
             let theirs = String(scalar).precomposedStringWithCanonicalMapping.unicodeScalars.map(\.value)
@@ -199,7 +200,8 @@ struct IDNATablesTests {
         #expect(IDNANormalization.composed(text, .shared) == expected)
     }
 
-    @Test(arguments: [UInt64(21), 22, 23]) func textNormalisesAsInFoundation(_ seed: UInt64) {
+    @Test("IDNA's NFC normalisation of random text matches Foundation's", arguments: [UInt64(21), 22, 23])
+    func textNormalisesAsInFoundation(_ seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let lively = Self.settled.filter {
             !IDNATables.shared.properties($0.value).isInert && ![0xF73, 0xF75, 0xF81].contains($0.value)

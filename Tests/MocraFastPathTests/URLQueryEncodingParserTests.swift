@@ -12,6 +12,7 @@ struct URLQueryEncodingParserTests {
     private static let iso2022JP = URLQueryEncoding(label: "iso-2022-jp")!
 
     @Test(
+        "a page's legacy encoding applies only to the query of an http, https, ftp or file URL",
         arguments: [
             ("http://ü.test/ü?ü#ü", "http://xn--tda.test/%C3%BC?%FC#%C3%BC"),
             ("https://h/?ü?☃#?ü", "https://h/?%FC?%26%239731%3B#?%C3%BC"),
@@ -39,7 +40,8 @@ struct URLQueryEncodingParserTests {
         #expect(record.query == "%C3%BC")
     }
 
-    @Test func emptyQueriesStayEmpty() throws {
+    @Test("an empty URL query stays empty in every character encoding")
+    func emptyQueriesStayEmpty() throws {
         for encoding in URLQueryEncoding.all {
             #expect(try WebURL("http://h/?", queryEncoding: encoding).query == "")
             #expect(try WebURL("http://h/é", queryEncoding: encoding).query == nil)
@@ -66,7 +68,7 @@ struct URLQueryEncodingParserTests {
     }
 
     @Test(
-        "a query of unmappable characters may expand only up to the URL length limit",
+        "a URL is refused if escaping characters that its encoding lacks exceeds the length limit",
         arguments: URLQueryEncoding.all.filter { $0 != .utf8 })
     func longQueriesOfCharactersThatAreNotThere(_ encoding: URLQueryEncoding) throws {
         // Only gb18030 has U+0700, as four bytes. The others write a character reference.
@@ -84,7 +86,7 @@ struct URLQueryEncodingParserTests {
         }
     }
 
-    @Test("an expanding query is complete after a long international host")
+    @Test("a URL query that grows when encoded is not truncated after a long international host")
     func aLongQueryBehindALongHostHasRoom() throws {
         let controls = String(repeating: "\u{E}", count: 4_000)
         let host = (0..<20).map { "é\($0)" }.joined(separator: ".")
@@ -93,7 +95,7 @@ struct URLQueryEncodingParserTests {
     }
 
     /// The parsers share the encoder, but each finds the query in its own way.
-    @Test("WebURL and URLRecord agree on random URLs in every query encoding")
+    @Test("the two URL parsers, WebURL and URLRecord, agree on random URLs in every query encoding")
     func bothParsersAgree() throws {
         let seed = UInt64.random(in: 0 ... .max)
         var random = SeededRandom(seed: seed)
@@ -125,7 +127,7 @@ struct URLQueryEncodingParserTests {
         #expect(parsed > 5_000, "seed \(seed): \(parsed) parsed")
     }
 
-    @Test("concurrent tasks share the encoding indexes and get the same results")
+    @Test("concurrent tasks encode URL queries identically while their charset tables are being built")
     func manyTasksShareTheIndexes() async {
         let text = "a日é가一\u{E5E5}𠕇ў¥"
         let results = await withTaskGroup(of: [[UInt8]].self) { group in
@@ -152,13 +154,13 @@ struct URLQueryEncodingParserTests {
 
     // MARK: Where iconv has no such charset
 
-    @Test("a charset that iconv lacks has no encoding index")
+    @Test("no URL query encoding table is built for a charset that iconv lacks")
     func aCharsetThatIsNowhereHasNoIndex() {
         #expect(URLQueryIndex.make(.windows1252, charset: "NO-SUCH-CHARSET") == nil)
     }
 
     @Test(
-        "a query falls back to UTF-8 if its encoding has no index",
+        "a URL query is encoded as UTF-8 if its charset's table is unavailable",
         arguments: URLQueryEncoding.all.filter { $0.name != "x-user-defined" })
     func withoutAnIndexQueriesAreUTF8(_ encoding: URLQueryEncoding) {
         let bytes = URLQueryEncoder.encode("é '\u{E}日", as: encoding) { _ in nil }

@@ -25,7 +25,7 @@ struct URLQueryEncodingPeerTests {
     /// Each row has an encoding, Python's codec, and the minimum number of non-ASCII characters that must
     /// agree. Python lacks some, such as the C1 controls of Microsoft's code pages.
     @Test(
-        "Python decodes each encoded character to the original, except for known differences",
+        "Python decodes our legacy-encoded URL queries to the original, except for known differences",
         arguments: [
             ("IBM866", "cp866", 128), ("ISO-8859-2", "iso8859_2", 128), ("ISO-8859-3", "iso8859_3", 121),
             ("ISO-8859-4", "iso8859_4", 128), ("ISO-8859-5", "iso8859_5", 128),

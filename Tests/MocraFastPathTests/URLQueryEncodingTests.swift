@@ -59,7 +59,7 @@ struct URLQueryEncodingTests {
         #expect(URLQueryEncoding(label: blanks + "sjis" + blanks)?.name == "Shift_JIS")
     }
 
-    @Test("all 37 query encodings are available under their own names")
+    @Test("all 37 character encodings for URL queries are available under their standard names")
     func namesAreLabelsAndAllAreThere() {
         #expect(URLQueryEncoding.all.count == 37)
         #expect(URLQueryEncoding.all.first == .utf8)
@@ -74,7 +74,7 @@ struct URLQueryEncodingTests {
     /// Each value is the 128-bit XXH3 of U+0000 to U+FFFF, plus U+20000 to U+2A6DF for gb18030 and Big5. It
     /// comes from a reference encoder that uses only the Standard's text and index files.
     @Test(
-        "every character is encoded as the Encoding Standard specifies",
+        "every character in a URL query is encoded as the Encoding Standard specifies",
         arguments: [
             ("IBM866", "2097d9d428678d56e7985baad64bce12"),
             ("ISO-8859-2", "9a0e48ce2ba48fb9310b6dc6e34fd7f0"),
@@ -119,7 +119,7 @@ struct URLQueryEncodingTests {
     }
 
     @Test(
-        "characters on which libraries disagree follow the Encoding Standard",
+        "URL queries follow the Encoding Standard for characters on which charset libraries disagree",
         arguments: [
             ("shift_jis", "−¥‾ｱ\u{80}～①", "%81|\\~%B1%80%81`%87@"),
             ("euc-jp", "−¥‾ｱ①", "%A1%DD\\~%8E%B1%AD%A1"),

@@ -14,7 +14,9 @@ struct URLRobustnessTests {
         "http://0x7f.1/", "http://[::ffff:1.2.3.4]/", "https:a/b",
     ]
 
-    @Test("random bytes are refused, or give a URL that parses to itself", arguments: [UInt64(1), 2, 3, 4])
+    @Test(
+        "the URL parser refuses random bytes, or gives a URL that reparses unchanged",
+        arguments: [UInt64(1), 2, 3, 4])
     func neverTrapsAndIsIdempotent(_ seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let base = try WebURL("https://u:p@base.example:8443/x/y/z?q#f")
@@ -43,7 +45,7 @@ struct URLRobustnessTests {
                 }
             }
             for base in [nil, base] {
-                // A refusal is fine.
+                // The parser may refuse the input.
                 guard let url = try? WebURL(utf8: bytes.span, base: base) else { continue }
                 accepted += 1
                 let again = try WebURL(url.href)
@@ -62,7 +64,7 @@ struct URLRobustnessTests {
         #expect(accepted > 5_000, "seed \(seed): \(accepted) accepted")
     }
 
-    @Test("a truncated URL is refused, or gives a URL that parses to itself")
+    @Test("the URL parser refuses a truncated URL, or gives one that reparses unchanged")
     func everyTruncationIsRefusedOrStable() throws {
         for seed in Self.seeds {
             let bytes = Array(seed.utf8)
@@ -74,7 +76,7 @@ struct URLRobustnessTests {
     }
 
     @Test(
-        "long repetitive input is refused, or gives a URL that parses to itself",
+        "the URL parser refuses long repetitive input, or gives a URL that reparses unchanged",
         arguments: TestSize.first(
             5, of: ["../", "%", "@", "0.", "é", "/", "\\", ":", ".", "[", "?", "#", "%2e/", "::", "\t"]))
     func longRunsAreRefusedOrStable(_ piece: String) throws {

@@ -64,7 +64,7 @@ struct URLSetterTests {
         }
     }
 
-    @Test("a setter that refuses its value leaves the URL unchanged")
+    @Test("a URL setter that refuses its value leaves the URL unchanged")
     func whatIsNotTakenChangesNothing() throws {
         let url = try URLRecord("https://u:p@h:81/a?b#c")
         let long = String(repeating: "{", count: WebURL.lengthBytesMax / 2)

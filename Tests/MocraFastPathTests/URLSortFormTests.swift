@@ -7,7 +7,7 @@ import Testing
 @Suite("URL sort form")
 struct URLSortFormTests {
     @Test(
-        "a URL's sort form reverses its host labels, as in web archives",
+        "a URL's sort key reverses its host labels, like the SURT form of web archives",
         arguments: [
             ("http://www.example.com/path?query", "com,example,www)/path?query"),
             ("https://user:secret@WWW.Example.com:8443/a?b#c", "com,example,www:8443)/a?b"),
@@ -21,7 +21,7 @@ struct URLSortFormTests {
         #expect(try WebURL(text).sortForm == expected)
     }
 
-    @Test("the hosts of one domain sort next to each other")
+    @Test("the URL sort keys of one domain and its subdomains are adjacent")
     func hostsOfADomainAreNeighbours() throws {
         let hosts = [
             "example.com", "a.example.com", "b.a.example.com", "z.example.com", "example-a.com",

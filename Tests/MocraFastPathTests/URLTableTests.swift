@@ -93,7 +93,8 @@ struct URLTableTests {
         }
     }
 
-    @Test func aReferenceKeepsCredentialsAndPort() throws {
+    @Test("a relative URL inherits its base's credentials and port, unless it names a host")
+    func aReferenceKeepsCredentialsAndPort() throws {
         let base = try WebURL("https://u:p@h:8443/a/b?q")
         #expect(try WebURL("c", base: base).href == "https://u:p@h:8443/a/c")
         #expect(try WebURL("//i", base: base).href == "https://i/")
@@ -164,7 +165,8 @@ struct URLTableTests {
         #expect(try WebURL(text).port == expected)
     }
 
-    @Test func errorsShowHostileTextEscaped() {
+    @Test("a URL error escapes control characters in the invalid host, and truncates it")
+    func errorsShowHostileTextEscaped() {
         let text = URLError.invalidHost("a\u{1B}[2J\u{202E}\"b").description
         #expect(text.contains("a\\u{1b}[2J\\u{202e}\\\"b"))
         let long = #expect(throws: URLError.self) {
@@ -183,7 +185,7 @@ struct URLTableTests {
         #expect(late.username == name && late.password == "p" && late.origin == "https://h:65281")
         #expect(late.port == 65_281 && late.path == "/a" && late.query == "b" && late.fragment == "c")
         #expect(throws: URLError.tooLong) { try WebURL(fitting + "a") }
-        // Short enough as given, too long when encoded.
+        // This URL fits the limit as given, but not once it is percent-encoded.
         #expect(throws: URLError.tooLong) {
             try WebURL("http://h/" + String(repeating: "{", count: room / 2))
         }
@@ -193,7 +195,8 @@ struct URLTableTests {
         #expect(try WebURL("http://h" + many).href == "http://h/")
     }
 
-    @Test func brokenUTF8BecomesReplacementCharacters() throws {
+    @Test("invalid UTF-8 in a URL's path and query becomes U+FFFD")
+    func brokenUTF8BecomesReplacementCharacters() throws {
         let bytes: [UInt8] =
             Array("http://h/a".utf8) + [0xE9, 0x2F, 0xC3, 0x09, 0xA9] + Array("?".utf8) + [0xFF]
         let url = try WebURL(utf8: bytes.span)
@@ -252,7 +255,8 @@ struct URLIdentityTests {
     }
 
     /// The empty input's hash is the one that xxHash's own documentation and tools give.
-    @Test func fingerprintIsXXH3() throws {
+    @Test("a URL's fingerprint is the 128-bit XXH3 hash of its text")
+    func fingerprintIsXXH3() throws {
         let empty = URLFingerprint([UInt8]().span)
         #expect(empty.description == "99aa06d3014798d86001c324468d497f")
         let url = try WebURL("http://example.org/a")

@@ -19,7 +19,9 @@ struct BackpressureModelTests {
     }
 
     /// Runs 60,000 steps per seed.
-    @Test("the concurrency limit stays in bounds and admits nothing beyond it", arguments: seeds)
+    @Test(
+        "under random load, the adaptive concurrency limit stays in bounds and is never exceeded",
+        arguments: seeds)
     func concurrency(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let limitMin = Int.random(in: 1...5, using: &random)
@@ -78,7 +80,9 @@ struct BackpressureModelTests {
     }
 
     /// Runs 50,000 steps per seed.
-    @Test("retries stay within every budget, and waits within their bounds", arguments: seeds)
+    @Test(
+        "under random failures, retries stay within their budgets and delays within their bounds",
+        arguments: seeds)
     func retries(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let schedules: [RetrySchedule] = [
@@ -139,7 +143,9 @@ struct BackpressureModelTests {
     }
 
     /// Runs 50,000 steps per seed.
-    @Test("a hedged call ends once, and hedges stay within their budget", arguments: seeds)
+    @Test(
+        "under random events, each hedged request completes once and hedging stays within its budget",
+        arguments: seeds)
     func hedges(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let ratio = Double.random(in: 0.01...0.3, using: &random)
@@ -200,7 +206,8 @@ struct BackpressureModelTests {
     }
 
     /// Runs 40,000 steps per seed, with one breaker and one limiter for the same target.
-    @Test("calls that the breaker refuses leak no slot of the limiter", arguments: seeds)
+    @Test(
+        "a call that the circuit breaker refuses leaks no slot of the concurrency limiter", arguments: seeds)
     func together(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var breaker = CircuitBreakerMachine(

@@ -24,7 +24,7 @@ struct CircuitBreakerMachineTests {
     private let quick = Breaker.Configuration(
         window: 10, failuresMin: 3, failureRate: 0.5, openMs: 100, openMsMax: 350, probesMax: 2)
 
-    @Test("the breaker opens when failures reach both the minimum count and the rate")
+    @Test("a circuit breaker opens when failures reach both its minimum count and its failure rate")
     func opens() throws {
         var breaker = Breaker(quick)
         // Two failures are below the minimum count.
@@ -42,7 +42,7 @@ struct CircuitBreakerMachineTests {
         #expect(breaker.admit(at: at(106)) == .refuse(until: at(107)))
     }
 
-    @Test("failures older than the window do not open the breaker")
+    @Test("a circuit breaker counts only the failures within its sliding window")
     func window() throws {
         var breaker = Breaker(quick)
         for _ in 0..<2 { try breaker.call(.failure, at: at(0)) }
@@ -53,7 +53,7 @@ struct CircuitBreakerMachineTests {
         #expect(breaker.state == .open(until: at(100)))
     }
 
-    @Test("a half-open breaker admits limited probes, and closes when they succeed")
+    @Test("a half-open circuit breaker admits limited probes, and closes when they succeed")
     func closes() throws {
         var breaker = Breaker(quick)
         for _ in 0..<3 { try breaker.call(.failure, at: at(0)) }
@@ -73,7 +73,7 @@ struct CircuitBreakerMachineTests {
         #expect(breaker.state == .open(until: at(230)))
     }
 
-    @Test("each failed probe doubles the breaker's open time, up to the maximum")
+    @Test("each failed probe doubles a circuit breaker's open time, up to the maximum")
     func backsOff() throws {
         var breaker = Breaker(quick)
         for _ in 0..<3 { try breaker.call(.failure, at: at(0)) }
@@ -88,7 +88,7 @@ struct CircuitBreakerMachineTests {
         #expect(patient.admit(at: at(1 << 40)) != .refuse(until: nil))
     }
 
-    @Test("the breaker ignores results of calls admitted before its state changed")
+    @Test("a circuit breaker ignores results of calls admitted before its state changed")
     func lateEnds() throws {
         var breaker = Breaker(quick)
         let early = try breaker.pass(at: at(0))
@@ -102,7 +102,7 @@ struct CircuitBreakerMachineTests {
     }
 
     @Test(
-        "in random histories, the breaker bounds its probes and its open time",
+        "under random events, a circuit breaker bounds its probes and its open time",
         arguments: TestSize.first(4, of: 0..<20 as Range<UInt64>))
     func promises(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)

@@ -40,7 +40,7 @@ private struct AnswerRig {
 
 @Suite("Concurrency limit")
 struct ConcurrencyLimitMachineTests {
-    @Test("a full limiter refuses requests until one finishes")
+    @Test("a full concurrency limiter refuses requests until one finishes")
     func acquire() throws {
         var machine = Limiter(.init(limitInitial: 3))
         let tickets = (0..<5).map { _ in machine.acquire() }
@@ -54,7 +54,7 @@ struct ConcurrencyLimitMachineTests {
     /// Latencies are exponentially distributed, so the mean of 64 responses is accurate to only ±12%. The
     /// strict bounds therefore apply to the average of all seeds, and single runs may be worse.
     @Test(
-        "with noisy latencies, the limit follows the origin's capacity",
+        "with noisy latencies, the adaptive concurrency limit follows the server's capacity",
         arguments: [(64, 64), (64, 16), (64, 128), (16, 16)])
     func noise(workers: Int, later: Int) {
         var goodputs: [Double] = []
@@ -96,7 +96,7 @@ struct ConcurrencyLimitMachineTests {
         }
     }
 
-    @Test("refusals of concurrent requests lower the limit by a quarter only once")
+    @Test("overload responses to concurrent requests lower the concurrency limit by a quarter only once")
     func overload() {
         var machine = Limiter(.init(limitMin: 3, limitInitial: 40))
         var tickets = (0..<40).compactMap { _ in machine.acquire() }
@@ -111,7 +111,7 @@ struct ConcurrencyLimitMachineTests {
         }
     }
 
-    @Test("a refusal under light load lowers the limit by a quarter, not to that load")
+    @Test("an overload response under light load lowers the concurrency limit by a quarter, and no more")
     func overloadAtLittleLoad() {
         var machine = Limiter(.init(limitInitial: 20))
         for expected in [15, 11, 8] {
@@ -121,7 +121,7 @@ struct ConcurrencyLimitMachineTests {
         }
     }
 
-    @Test("an origin that refuses excess requests stays busy, with few refusals")
+    @Test("adaptive concurrency keeps a server that refuses excess requests busy, with few refusals")
     func refusing() {
         var model = OriginModel(workers: 100)
         // The origin refuses more than 50 concurrent requests, and its latency gives no warning.
@@ -146,7 +146,9 @@ struct ConcurrencyLimitMachineTests {
         #expect(machine.limit > 100)
     }
 
-    @Test("one or two latency outliers do not collapse the limit", arguments: [50, 1_000_000] as [UInt64])
+    @Test(
+        "one or two latency outliers do not collapse the adaptive concurrency limit",
+        arguments: [50, 1_000_000] as [UInt64])
     func outliers(factor: UInt64) {
         for count in 1...2 as ClosedRange<UInt64> {
             var model = OriginModel(workers: 32)
@@ -166,7 +168,9 @@ struct ConcurrencyLimitMachineTests {
         }
     }
 
-    @Test("the limit recovers after the origin's base latency rises", arguments: [2, 5, 10])
+    @Test(
+        "the adaptive concurrency limit recovers after the server's base latency rises",
+        arguments: [2, 5, 10])
     func slower(factor: UInt64) {
         var model = OriginModel(workers: 32)
         model.changes = [.init(at: 60 * second, serviceNs: factor * second)]
@@ -181,7 +185,7 @@ struct ConcurrencyLimitMachineTests {
         #expect(Double(machine.baseLatencyNs!) > 0.95 * Double(factor * second))
     }
 
-    @Test("the limit stays near capacity after the origin's base latency falls")
+    @Test("the adaptive concurrency limit stays near capacity after the server's base latency falls")
     func faster() {
         var model = OriginModel(workers: 32)
         model.changes = [.init(at: 60 * second, serviceNs: second / 4)]
@@ -192,7 +196,7 @@ struct ConcurrencyLimitMachineTests {
         #expect(model.goodput(70 * second, 100 * second) > 0.9)
     }
 
-    @Test("the limit keeps the origin busy while its latency slowly triples and returns")
+    @Test("adaptive concurrency keeps a server busy while its latency slowly triples and returns")
     func drift() {
         var model = OriginModel(workers: 32)
         for step in 0..<200 as Range<UInt64> {
@@ -215,7 +219,7 @@ struct ConcurrencyLimitMachineTests {
         #expect(model.limit(500 * second, 560 * second) < 40)
     }
 
-    @Test("the limit moves from its minimum to its maximum when capacity rises")
+    @Test("the adaptive concurrency limit rises from its minimum to its maximum when capacity grows")
     func bounds() {
         var model = OriginModel(workers: 2)
         model.changes = [.init(at: 200 * second, workers: 500)]
@@ -227,7 +231,7 @@ struct ConcurrencyLimitMachineTests {
         #expect(model.inFlightMost <= 100)
     }
 
-    @Test("after an idle hour, the limit adapts to an origin that became slower")
+    @Test("after an idle hour, the concurrency limit adapts to a server that became slower")
     func rest() {
         var model = OriginModel(workers: 32)
         var machine = Limiter()
@@ -246,7 +250,7 @@ struct ConcurrencyLimitMachineTests {
     /// Requests in flight at a change say nothing about the new limit. It is evaluated after one round trip
     /// of its own, however those requests end.
     @Test(
-        "failed requests from before a limit change do not delay the next change",
+        "failures of requests sent before the concurrency limit changed do not delay its next change",
         arguments: [ConcurrencyLimitMachine.Outcome.unknown, .overload])
     func endsWithoutAnswer(outcome: ConcurrencyLimitMachine.Outcome) {
         var rig = AnswerRig()
@@ -268,7 +272,7 @@ struct ConcurrencyLimitMachineTests {
     }
 
     /// Requests that fail quickly at the new limit must not be mistaken for the slow, older ones.
-    @Test("responses from before a limit change stay ignored when newer requests end first")
+    @Test("the concurrency limiter ignores responses from before its last change, even if they come last")
     func newOnesEndWithoutAnswer() {
         var rig = AnswerRig()
         rig.answerUntilChange()
@@ -285,7 +289,7 @@ struct ConcurrencyLimitMachineTests {
         #expect(rig.machine.limit > limit)
     }
 
-    @Test("zero and maximal latencies neither overflow nor raise an unused limit")
+    @Test("zero and maximal latencies neither overflow nor raise an unused concurrency limit")
     func extremes() throws {
         for latency in [0, 1, .max] as [UInt64] {
             var machine = Limiter(.init(limitMax: 1_000_000, limitInitial: 4))

@@ -27,7 +27,7 @@ struct ConcurrencyLimitSettlingTests {
     /// trips. That includes its downward probes. Goodput must then be at least 90%, and latency has the same
     /// tolerance as the limit. The change is tried at several phases of the limiter's measuring cycle.
     @Test(
-        "within 20 round trips of a capacity change, the limit is within 10% of the best",
+        "the concurrency limit is within 10% of optimal 20 round trips after a capacity change",
         arguments: origins, [4.0, 2.0, 0.5, 0.25])
     func steps(origin: Origin, factor: Double) {
         let network = origin.network * second
@@ -60,7 +60,7 @@ struct ConcurrencyLimitSettlingTests {
     }
 
     @Test(
-        "the limit settles at the origin's capacity from any initial value",
+        "the adaptive concurrency limit settles at the server's capacity from any initial value",
         arguments: [1, 2, 5, 20, 100, 500])
     func initial(limit: Int) {
         var model = OriginModel(workers: 32)
@@ -72,7 +72,9 @@ struct ConcurrencyLimitSettlingTests {
         #expect(model.goodput(from, from + 100 * second) >= 0.9)
     }
 
-    @Test("the limit settles within one request of a small origin's capacity", arguments: [1, 2, 3, 5, 8])
+    @Test(
+        "the adaptive concurrency limit settles within one request of a small server's capacity",
+        arguments: [1, 2, 3, 5, 8])
     func small(workers: Int) {
         var model = OriginModel(workers: workers)
         var machine = Limiter()

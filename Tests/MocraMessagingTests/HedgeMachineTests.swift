@@ -22,7 +22,7 @@ extension HedgeMachine {
 struct HedgeMachineTests {
     private let eager = Hedge.Configuration(isEnabled: true, budgetRatio: 0.1, samplesMin: 20)
 
-    @Test("hedging is off by default")
+    @Test("request hedging is off by default")
     func off() {
         var machine = Hedge()
         machine.learn(1_000, ms: 10)
@@ -30,7 +30,7 @@ struct HedgeMachineTests {
         #expect(call.hedgeAt == nil && machine.delayNs == nil && machine.copiesLeft == 0)
     }
 
-    @Test("a slow call is hedged, and the first response cancels the other copy")
+    @Test("a slow request is hedged with a second copy, and the first response cancels the other")
     func wins() throws {
         var machine = Hedge(eager)
         machine.learn(100, ms: 10)
@@ -76,7 +76,7 @@ struct HedgeMachineTests {
         #expect(machine.due(&early, at: at(100)) == nil)
     }
 
-    @Test("hedging needs a repeatable call and enough latency samples")
+    @Test("a request is hedged only if it is safe to repeat and enough latencies have been sampled")
     func unrepeatable() {
         var machine = Hedge(eager)
         machine.learn(19, ms: 10)
@@ -89,7 +89,9 @@ struct HedgeMachineTests {
         #expect(known.hedgeAt != nil)
     }
 
-    @Test("hedges stay within their budget when every call is slow", arguments: [0.0, 0.05, 1.0])
+    @Test(
+        "hedged requests stay within their budget even when every request is slow",
+        arguments: [0.0, 0.05, 1.0])
     func budget(ratio: Double) {
         var machine = Hedge(
             .init(isEnabled: true, budgetRatio: ratio, burst: 5, samplesMin: 10, delayMsMin: 0))
@@ -107,7 +109,7 @@ struct HedgeMachineTests {
         #expect(Double(copies) >= 10_000 * ratio - 1)
     }
 
-    @Test("the hedge delay tracks p95 latency, even when hedges win the slow calls")
+    @Test("the delay before hedging a request tracks p95 latency, even when the second copies win")
     func follows() throws {
         var machine = Hedge(eager)
         var random = SeededRandom(seed: 5)
@@ -133,7 +135,9 @@ struct HedgeMachineTests {
     }
 
     /// The histogram halves its counts every 1,000 responses, which must not turn hedging off.
-    @Test("hedging starts at the minimum sample count and stays on", arguments: [1, 501, 1_000])
+    @Test(
+        "request hedging starts once it has the minimum number of latency samples, and stays on",
+        arguments: [1, 501, 1_000])
     func samples(least: Int) {
         var machine = Hedge(.init(isEnabled: true, samplesMin: least))
         machine.learn(least - 1, ms: 10)
@@ -144,7 +148,7 @@ struct HedgeMachineTests {
         }
     }
 
-    @Test("a minimum sample count outside 1 to 1,000 traps")
+    @Test("a hedging configuration with samplesMin outside 1 to 1,000 fails a precondition")
     func samplesOutOfRange() async {
         await #expect(processExitsWith: .failure) { _ = HedgeMachine.Configuration(samplesMin: 1_001) }
         await #expect(processExitsWith: .failure) { _ = HedgeMachine.Configuration(samplesMin: 0) }

@@ -63,7 +63,7 @@ struct LocalQueueTests {
     }
 
     /// Accepting the element would exceed the limit, and waiting for capacity would never end.
-    @Test("an element larger than the byte limit is refused as too large")
+    @Test("a queue refuses an element larger than its whole byte limit as too large, not as full")
     func whatNeverFitsIsRefusedAtOnce() {
         var queue = sized(QueueLimits(messagesMax: 10, bytesMax: 100))
         #expect(reason(queue.trySend(101)) == .tooLarge)
@@ -88,7 +88,7 @@ struct LocalQueueTests {
 
     // MARK: Lanes
 
-    @Test("elements leave by lane priority, and in order within a lane")
+    @Test("a queue delivers elements by priority, and in FIFO order within a priority")
     func aLaneKeepsItsOrderAndTheFirstGoesFirst() {
         var queue = LocalQueue<Int>(QueueLimits(messagesMax: 9, lanes: 3, laneStride: 100))
         for number in 0..<9 { #expect(reason(queue.trySend(number, lane: 2 - number % 3)) == nil) }
@@ -96,7 +96,9 @@ struct LocalQueueTests {
     }
 
     /// Every lane always has elements, so each must get its reserved turns.
-    @Test(arguments: [(2, 2), (2, 8), (3, 4), (5, 2), (64, 3)])
+    @Test(
+        "a busy priority queue gives every priority level its reserved turns",
+        arguments: [(2, 2), (2, 8), (3, 4), (5, 2), (64, 3)])
     func aBusyQueueStarvesNoPriorityLane(lanes: Int, stride: Int) {
         var queue = LocalQueue<Int>(QueueLimits(messagesMax: lanes * 2, lanes: lanes, laneStride: stride))
         for lane in 0..<lanes {
@@ -121,7 +123,9 @@ struct LocalQueueTests {
     }
 
     /// The bound holds wherever the queue is in its cycle of turns.
-    @Test("a late element in a low lane is received within one cycle of turns", arguments: 0..<20)
+    @Test(
+        "a low-priority element added to a busy queue is received within a bounded number of turns",
+        arguments: 0..<20)
     func aLateOneIsServedWithinTheWindow(_ before: Int) {
         var queue = LocalQueue<Int>(QueueLimits(messagesMax: 50, lanes: 3, laneStride: 5))
         for number in 0..<40 { #expect(reason(queue.trySend(number)) == nil) }
@@ -134,7 +138,8 @@ struct LocalQueueTests {
 
     // MARK: Shedding
 
-    @Test func aFullQueueShedsTheOldestElementOfTheLowestPriority() {
+    @Test("a full queue with the drop policy drops its oldest element of the lowest priority")
+    func aFullQueueShedsTheOldestElementOfTheLowestPriority() {
         var queue = LocalQueue<Int>(QueueLimits(messagesMax: 4, lanes: 3))
         for (number, lane) in [(1, 0), (2, 2), (3, 1), (4, 2)] {
             #expect(reason(queue.trySend(number, lane: lane)) == nil)
@@ -147,7 +152,7 @@ struct LocalQueueTests {
         #expect(queue.takeAll() == [1, 5, 6, 7])
     }
 
-    @Test("a full queue sheds just enough bytes for a new element")
+    @Test("a full queue drops just enough old elements to fit a new one within its byte limit")
     func shedsAsManyAsTheBytesNeed() {
         var queue = sized(QueueLimits(messagesMax: 10, bytesMax: 100))
         for number in [10, 20, 30, 40] { #expect(reason(queue.trySend(number)) == nil) }
@@ -164,7 +169,7 @@ struct LocalQueueTests {
 
     /// `mocra-bench overhead` measures how long these refusals take.
     @Test(
-        "a refused element sheds nothing",
+        "a full queue drops no old elements if the new one would still be refused",
         arguments: [
             // All of lane 1 would have to be shed, and `shed` is too small.
             (room: 8, lane: 0, halves: 6),
@@ -185,7 +190,8 @@ struct LocalQueueTests {
         }
     }
 
-    @Test func aQueueWithFreeCapacityShedsNothing() {
+    @Test("a queue with free capacity accepts an element without dropping others")
+    func aQueueWithFreeCapacityShedsNothing() {
         var queue = LocalQueue<Int>(capacity: 1)
         var shed = RingBuffer<Int>(capacity: 0)
         #expect(reason(queue.trySend(1, shedding: &shed)) == nil)
@@ -198,7 +204,8 @@ struct LocalQueueTests {
 
     // MARK: Pressure
 
-    @Test func pressureHasHysteresis() {
+    @Test("a queue signals backpressure from its high watermark until it drains to its low one")
+    func pressureHasHysteresis() {
         let changes = PlainLock<[Bool]>([])
         let limits = QueueLimits(messagesMax: 8, highWatermark: 0.75, lowWatermark: 0.25)
         var queue = LocalQueue<Int>(limits, pressureChanged: { now in changes.withLock { $0.append(now) } })
@@ -218,7 +225,7 @@ struct LocalQueueTests {
         #expect(queue.statistics.pressuredCount == 1)
     }
 
-    @Test("the byte watermarks also turn pressure on and off")
+    @Test("a queue's watermarks in bytes also turn backpressure on and off")
     func bytesPressAsWell() {
         var queue = sized(
             QueueLimits(messagesMax: 100, bytesMax: 1_000, highWatermark: 0.5, lowWatermark: 0.1))
@@ -230,7 +237,8 @@ struct LocalQueueTests {
         #expect(queue.tryReceive() == 101 && !queue.isPressured)
     }
 
-    @Test func aQueueOfOneIsPressuredWhenItIsFull() {
+    @Test("a queue of capacity one signals backpressure only while it is full")
+    func aQueueOfOneIsPressuredWhenItIsFull() {
         var queue = LocalQueue<Int>(capacity: 1)
         #expect(reason(queue.trySend(1)) == nil && queue.isPressured)
         #expect(queue.tryReceive() == 1 && !queue.isPressured)
@@ -238,7 +246,7 @@ struct LocalQueueTests {
 
     // MARK: Batches and closing
 
-    @Test("elements that the queue refuses stay in the sender's batch")
+    @Test("when a queue accepts only part of a batch, the rest stays with the sender")
     func whatDoesNotFitOfABatchStays() {
         var queue = sized(QueueLimits(messagesMax: 4, bytesMax: 100))
         var batch = ring([1, 2, 101, 3])
@@ -255,7 +263,7 @@ struct LocalQueueTests {
         #expect(queue.takeAll() == [1, 2, 3, 4])
     }
 
-    @Test("a batch receive stops when the receiver's buffer is full")
+    @Test("a batch receive from a queue stops when the receiver's buffer is full")
     func aBatchIsTakenAsFarAsThereIsRoom() {
         var queue = LocalQueue<Int>(capacity: 8)
         var batch = ring(Array(0..<8))
@@ -282,7 +290,7 @@ struct LocalQueueTests {
         #expect(rest.takeAll() == [0, 1])
     }
 
-    @Test("refused, shed, received and leftover elements are each destroyed once")
+    @Test("a queue destroys each element once, whether refused, dropped, received or left over")
     func everyElementEndsOnce() {
         let ended = Counter()
         do {

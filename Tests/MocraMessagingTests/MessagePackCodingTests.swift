@@ -127,7 +127,7 @@ private func failure<Value: Decodable>(
 
 @Suite("MessagePack: Codable")
 struct MessagePackCodingTests {
-    @Test("Codable values of every kind survive a round trip")
+    @Test("Codable values of every kind survive a MessagePack round trip")
     func roundTrip() throws {
         let bytes = try MessagePackEncoder().encode(Everything())
         #expect(try MessagePackDecoder().decode(Everything.self, from: bytes) == Everything())
@@ -156,7 +156,7 @@ struct MessagePackCodingTests {
         }
     }
 
-    @Test("arrays survive a round trip at every header size, as does a large map")
+    @Test("MessagePack arrays of every header size, and a large map, survive a round trip")
     func longContainers() throws {
         for count in [0, 15, 16, 65_535, 65_536] {
             let array = Array(0..<count)
@@ -168,7 +168,7 @@ struct MessagePackCodingTests {
         #expect(try MessagePackDecoder().decode([String: Int].self, from: bytes) == dictionary)
     }
 
-    @Test("a superclass is encoded under its own key and decodes again")
+    @Test("a subclass survives a MessagePack round trip, with its superclass under the key 'super'")
     func inheritance() throws {
         let dog = Dog()
         dog.name = "Rex"
@@ -182,7 +182,7 @@ struct MessagePackCodingTests {
                 == .map([.init(.string("super"), animal), .init(.string("age"), .integer(9))]))
     }
 
-    @Test("interleaved writes to nested containers each reach their own container")
+    @Test("interleaved writes to nested MessagePack encoding containers each reach the right one")
     func interleaved() throws {
         #expect(
             try tree(MessagePackEncoder().encode(Interleaved()))
@@ -197,13 +197,13 @@ struct MessagePackCodingTests {
                 ]))
     }
 
-    @Test("a value that encodes nothing is an error at the top level, and nil when nested")
+    @Test("an Encodable that writes nothing is a MessagePack error at the top level, and nil when nested")
     func nothing() throws {
         #expect(throws: EncodingError.self) { try MessagePackEncoder().encode(Empty()) }
         #expect(try MessagePackEncoder().encode([Empty()]) == [0x91, 0xc0])
     }
 
-    @Test("the decoder accepts integer keys and any key order, and skips unknown keys")
+    @Test("the MessagePack decoder accepts integer keys and any key order, and skips unknown keys")
     func keys() throws {
         #expect(
             try MessagePackDecoder().decode(Numbered.self, from: [0x81, 0x01, 0xa1, 0x61])
@@ -233,7 +233,7 @@ struct MessagePackCodingTests {
                 == Address(street: "x", number: nil, tags: []))
     }
 
-    @Test("invalid input throws the matching DecodingError, with its cause and offset")
+    @Test("invalid MessagePack throws the matching DecodingError, with its cause and offset")
     func errors() throws {
         let address = try MessagePackEncoder().encode(Address(street: "a", number: 1, tags: ["x"]))
         for cut in 0..<address.count {
@@ -278,7 +278,8 @@ struct MessagePackCodingTests {
     }
 
     @Test(
-        "small and large maps decode keys of any length, and refuse duplicates", arguments: [3, 64, 65])
+        "small and large MessagePack maps decode keys of any length, and refuse duplicate keys",
+        arguments: [3, 64, 65])
     func keyLengths(count: Int) throws {
         var names = [0, 32, 256].map { String(repeating: "k", count: $0) }
         names += (3..<count).map { "\($0)k" }
@@ -291,7 +292,7 @@ struct MessagePackCodingTests {
         #expect(failure([String: String].self, map(names))?.cause?.kind == .duplicateKey)
     }
 
-    @Test("decoding a recursive type fails at the depth limit")
+    @Test("decoding a recursive type from MessagePack fails at the depth limit")
     func depth() throws {
         struct Chain: Codable { var next: [Chain] }
         func chain(_ length: Int) -> [UInt8] {

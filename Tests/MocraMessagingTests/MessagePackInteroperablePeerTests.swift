@@ -66,7 +66,8 @@ struct MessagePackInteroperablePeerTests {
         #expect(try written.map { try decoder.decode(Record.self, from: $0) } == records)
     }
 
-    @Test func damagedRecordsAreDecodedOrRefused() throws {
+    @Test("a MessagePack record with any byte corrupted decodes or throws, without a crash")
+    func damagedRecordsAreDecodedOrRefused() throws {
         var random = SeededRandom(seed: 3)
         var encoder = MessagePackEncoder(.interoperable)
         var refused = 0

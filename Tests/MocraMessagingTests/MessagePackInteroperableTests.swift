@@ -15,7 +15,8 @@ private func read<Value: Decodable>(_ type: Value.Type, _ value: MessagePackValu
 
 @Suite("MessagePack: the interoperable mode")
 struct MessagePackInteroperableTests {
-    @Test func standardMessagePackModeEncodesDatesAndDataAsCodableDoes() throws {
+    @Test("the standard MessagePack mode encodes Date and Data in their default Codable forms")
+    func standardMessagePackModeEncodesDatesAndDataAsCodableDoes() throws {
         #expect(try written(Date(timeIntervalSinceReferenceDate: 5), .standard) == .double(5))
         #expect(try written(Data([1, 2]), .standard) == .array([.integer(1), .integer(2)]))
         #expect(try written([7: true], .standard) == .map([.init(.string("7"), .boolean(true))]))
@@ -45,7 +46,8 @@ struct MessagePackInteroperableTests {
         }
     }
 
-    @Test func aDateMayBeUnixSecondsOrText() throws {
+    @Test("a Date decodes from MessagePack given as Unix seconds or as an RFC 3339 string")
+    func aDateMayBeUnixSecondsOrText() throws {
         let date = Date(timeIntervalSince1970: 1_700_000_000)
         #expect(try read(Date.self, .integer(1_700_000_000)) == date)
         #expect(try read(Date.self, .double(1_700_000_000.5)) == date + 0.5)
@@ -60,7 +62,9 @@ struct MessagePackInteroperableTests {
         }
     }
 
-    @Test(arguments: [Double.nan, .infinity, -1e19])
+    @Test(
+        "encoding an out-of-range Date as MessagePack throws an error with its coding path",
+        arguments: [Double.nan, .infinity, -1e19])
     func aDateOutOfRangeIsAnErrorWithItsPath(seconds: Double) throws {
         let error = #expect(throws: EncodingError.self) {
             try written(["at": [Date(timeIntervalSince1970: seconds)]])
@@ -77,7 +81,7 @@ struct MessagePackInteroperableTests {
         #expect(try read(Data.self, binary) == slice)
     }
 
-    @Test("Data can be decoded from an array of numbers")
+    @Test("Data can be decoded from a MessagePack array of numbers")
     func dataMayBeAnArrayOfNumbers() throws {
         #expect(try read(Data.self, .array([.integer(1), .integer(255)])) == Data([1, 255]))
         #expect(try MessagePackDecoder(.interoperable).decode([Int].self, from: Data([0x91, 1])) == [1])
@@ -91,7 +95,8 @@ struct MessagePackInteroperableTests {
         #expect(throws: DecodingError.self) { try read(URL.self, .string("")) }
     }
 
-    @Test func aUUIDIsTextOrSixteenBytes() throws {
+    @Test("a UUID encodes to and decodes from MessagePack as a string or as 16 bytes")
+    func aUUIDIsTextOrSixteenBytes() throws {
         let text = "00112233-4455-6677-8899-aabbccddeeff"
         let (uuid, bytes) = (try #require(UUID(uuidString: text)), (0..<16).map { UInt8($0 * 17) })
         #expect(try written(uuid) == .string(text))
@@ -120,22 +125,24 @@ struct MessagePackInteroperableTests {
         #expect(try written(read(Decimal.self, .string(text))) == .string(canonical))
     }
 
-    @Test(arguments: [
-        "", "-", ".", "1,5", "12abc", "1e", "1.2.3", " 1", "Infinity", "1e-129", "1e200", "1e99999999999",
-        "340282366920938463463374607431768211456", "0.1234567890123456789012345678901234567890123",
-    ])
+    @Test(
+        "a malformed or unrepresentable decimal string fails to decode from MessagePack as a Decimal",
+        arguments: [
+            "", "-", ".", "1,5", "12abc", "1e", "1.2.3", " 1", "Infinity", "1e-129", "1e200", "1e99999999999",
+            "340282366920938463463374607431768211456", "0.1234567890123456789012345678901234567890123",
+        ])
     func anInvalidOrInexactDecimalIsAnError(text: String) {
         #expect(throws: DecodingError.self) { try read(Decimal.self, .string(text)) }
     }
 
-    @Test("a Decimal can be decoded from a number")
+    @Test("a Decimal can be decoded from a MessagePack number")
     func aDecimalMayBeANumber() throws {
         let numbers = MessagePackValue.array([.integer(.min), .unsigned(.max), .double(0.1), .float(0.1)])
         let expected = ["-9223372036854775808", "18446744073709551615", "0.1", "0.1"]
         #expect(try read([Decimal].self, numbers).map(\.description) == expected)
     }
 
-    @Test("128-bit integers are encoded as 16 bytes")
+    @Test("128-bit integers are encoded as 16 bytes of MessagePack binary")
     func wideIntegersAreSixteenBytes() throws {
         #expect(try written(Int128(-2)) == .binary([UInt8](repeating: 255, count: 15) + [254]))
         #expect(try read([Int128].self, written([Int128.min, .max])) == [.min, .max])
@@ -145,7 +152,8 @@ struct MessagePackInteroperableTests {
         #expect(throws: DecodingError.self) { try read(Int128.self, .binary([1])) }
     }
 
-    @Test func onlyADictionaryKeyedByIntHasIntegerKeys() throws {
+    @Test("a dictionary encodes with integer MessagePack keys only if its key type is Int")
+    func onlyADictionaryKeyedByIntHasIntegerKeys() throws {
         #expect(try written([7: true]) == .map([.init(.integer(7), .boolean(true))]))
         #expect(try written(["7": true]) == .map([.init(.string("7"), .boolean(true))]))
     }

@@ -8,7 +8,7 @@ import Testing
 struct MessagePackPeerTests {
     private static let libraries = ["msgpack", "ormsgpack"]
 
-    @Test("values that Python encodes are re-encoded to the same bytes", arguments: libraries)
+    @Test("MessagePack values that Python encodes are re-encoded to the same bytes", arguments: libraries)
     func theirs(library: String) async throws {
         let seed = UInt32.random(in: 0 ... .max)
         let trees = try await PythonPeer.messagePack.exchange([library, "make", "\(seed)", "500"])
@@ -21,7 +21,7 @@ struct MessagePackPeerTests {
         }
     }
 
-    @Test("Python re-encodes our values to the same bytes", arguments: libraries)
+    @Test("Python re-encodes our MessagePack values to the same bytes", arguments: libraries)
     func ours(library: String) async throws {
         let seed = UInt64.random(in: 0 ... .max)
         var random = SeededRandom(seed: seed)

@@ -31,7 +31,7 @@ private func skipped(_ input: [UInt8]) -> MessagePackError? {
 @Suite("MessagePack: hostile input")
 struct MessagePackReaderTests {
     @Test(
-        "a whole value decodes, and its prefixes are reported as truncated",
+        "a random MessagePack value decodes, and each shorter prefix is reported as truncated",
         arguments: TestSize.first(15, of: 0..<60 as Range<UInt64>))
     func everyCut(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
@@ -54,7 +54,7 @@ struct MessagePackReaderTests {
     }
 
     @Test(
-        "random bytes end in a value or an error, and skipping agrees with reading",
+        "random bytes give a MessagePack value or an error, and skipping a value agrees with reading it",
         arguments: TestSize.first(5, of: 0..<20 as Range<UInt64>))
     func randomInput(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
@@ -79,7 +79,7 @@ struct MessagePackReaderTests {
     }
 
     @Test(
-        "lengths and counts that the input cannot hold are refused",
+        "a MessagePack length or count that exceeds the remaining input is reported as truncated",
         arguments: [
             [0xd9, 0xff], [0xda, 0xff, 0xff], [0xdb, 0xff, 0xff, 0xff, 0xff], [0xc4, 0x01],
             [0xc6, 0xff, 0xff, 0xff, 0xff],
@@ -94,7 +94,7 @@ struct MessagePackReaderTests {
         #expect(skipped(input)?.kind == .truncated)
     }
 
-    @Test("skipping nested arrays with huge false counts fails early")
+    @Test("skipping nested MessagePack arrays that declare huge counts fails early")
     func multiplied() {
         // Arrays of 65,535 arrays of 65,535 arrays …, in 3 MiB.
         let bomb = (0..<(1 << 20)).flatMap { _ in [0xdc, 0xff, 0xff] as [UInt8] }
@@ -104,7 +104,7 @@ struct MessagePackReaderTests {
         #expect((error?.offset ?? .max) < 1_000)
     }
 
-    @Test("reading stops at the depth limit, and skipping handles any depth")
+    @Test("the MessagePack reader refuses nesting beyond its limit, but can skip a value of any depth")
     func depth() {
         let limits = MessagePackLimits(depthMax: 10)
         func nested(_ depth: Int, _ marker: UInt8) -> [UInt8] {
@@ -121,7 +121,7 @@ struct MessagePackReaderTests {
         }
     }
 
-    @Test("a length or count over its limit is reported as too long or too many")
+    @Test("the MessagePack reader refuses a string, array or map over its configured size limit")
     func limits() {
         let limits = MessagePackLimits(lengthBytesMax: 3, countMax: 2)
         #expect(tree([0xa3, 0x61, 0x61, 0x61], limits: limits) == nil)
@@ -133,7 +133,7 @@ struct MessagePackReaderTests {
         #expect(tree([0x83, 1, 1, 1, 1, 1, 1], limits: limits)?.kind == .tooMany)
     }
 
-    @Test("a read error has the offset of the invalid value")
+    @Test("a MessagePack read error gives the byte offset of the invalid value")
     func offsets() {
         #expect(tree([0x93, 0x01, 0x92, 0xc1, 0x01, 0x01]) == MessagePackError(.reserved, at: 3))
         #expect(tree([0x92, 0xa1, 0x61, 0xa2, 0xc3, 0x28]) == MessagePackError(.invalidUTF8, at: 3))
@@ -155,7 +155,7 @@ struct MessagePackReaderTests {
         }
     }
 
-    @Test("reading a value as another type reports both types")
+    @Test("reading a MessagePack value as the wrong type reports the expected and the found type")
     func mismatches() {
         let samples: [(MessagePackKind, [UInt8])] = [
             (.nil, [0xc0]), (.boolean, [0xc3]), (.integer, [0x05]),
@@ -188,7 +188,7 @@ struct MessagePackReaderTests {
         }
     }
 
-    @Test("a number that does not fit the requested integer type is out of range")
+    @Test("a MessagePack number that does not fit the requested integer type is an out-of-range error")
     func ranges() {
         func read<Value: FixedWidthInteger>(_ value: MessagePackValue, _ type: Value.Type) -> Value? {
             let input = encoded { $0.write(value) }
@@ -211,7 +211,7 @@ struct MessagePackReaderTests {
                 && read(.double(1e19), UInt64.self) == 10_000_000_000_000_000_000)
     }
 
-    @Test("an integer is read as a Double only if the conversion is exact")
+    @Test("a MessagePack integer is read as a Double only if the conversion is exact")
     func doubles() {
         for (value, expected) in [
             (.integer(-7), -7), (.float(0.5), 0.5), (.unsigned(1 << 63), 0x1p63),
@@ -224,7 +224,7 @@ struct MessagePackReaderTests {
     }
 
     @Test(
-        "a timestamp with an invalid length or nanosecond count is refused",
+        "a MessagePack timestamp with an invalid length or nanosecond count is refused",
         arguments: [
             [0xd7, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0],  // 2³⁰ − 1 nanoseconds
             [0xc7, 12, 0xff, 0x3b, 0x9a, 0xca, 0x00, 0, 0, 0, 0, 0, 0, 0, 0],  // 10⁹
@@ -251,7 +251,7 @@ struct MessagePackReaderTests {
 @Suite("MessagePack: writing")
 struct MessagePackWriterTests {
     @Test(
-        "a writer never overruns a small buffer, and reports the size that it needs",
+        "the MessagePack writer never overruns a small buffer, and reports the size that it needs",
         arguments: 0..<50 as Range<UInt64>)
     func noRoom(seed: UInt64) {
         var random = SeededRandom(seed: seed)
@@ -272,7 +272,7 @@ struct MessagePackWriterTests {
         }
     }
 
-    @Test("an integer is written in its shortest encoding")
+    @Test("an integer is written in its shortest MessagePack encoding")
     func widths() {
         let widths: [(Int64, Int)] = [
             (0, 1), (127, 1), (128, 2), (255, 2), (256, 3), (65_535, 3), (65_536, 5), (0xffff_ffff, 5),
@@ -300,7 +300,7 @@ struct UTF8CheckTests {
     }
 
     @Test(
-        "UTF-8 validation agrees with the standard library on random damaged text",
+        "the MessagePack reader's UTF-8 validation agrees with the standard library on damaged text",
         arguments: 0..<40 as Range<UInt64>)
     func oracle(seed: UInt64) {
         var random = SeededRandom(seed: seed)
@@ -332,7 +332,7 @@ struct UTF8CheckTests {
         }
     }
 
-    @Test("UTF-8 edge cases are judged correctly on both sides of a block boundary")
+    @Test("the MessagePack reader validates UTF-8 edge cases correctly at any offset in a string")
     func everyPlace() {
         let sequences: [[UInt8]] = [
             [0xc0, 0x80], [0xc1, 0xbf], [0xe0, 0x9f, 0xbf], [0xed, 0xa0, 0x80], [0xed, 0xbf, 0xbf],

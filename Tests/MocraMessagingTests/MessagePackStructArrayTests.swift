@@ -32,7 +32,8 @@ private func written(_ value: some Encodable) throws -> [UInt8] {
 struct MessagePackStructArrayTests {
     private let decoder = MessagePackDecoder(.interoperable)
 
-    @Test func aStructEncodesAsAnArrayInFieldOrderWithNilForAbsentFields() throws {
+    @Test("in MessagePack's struct-as-array mode, fields are written in order, with nil for absent ones")
+    func aStructEncodesAsAnArrayInFieldOrderWithNilForAbsentFields() throws {
         let point = Point(x: 1, y: 2, next: [Point(x: 3, label: "a", y: 4)])
         let bytes: [UInt8] = [0x94, 1, 0xc0, 2, 0x91, 0x94, 3, 0xa1, 0x61, 4, 0xc0]
         #expect(try written(point) == bytes)
@@ -40,14 +41,16 @@ struct MessagePackStructArrayTests {
         #expect(throws: DecodingError.self) { try MessagePackDecoder().decode(Point.self, from: bytes) }
     }
 
-    @Test func aStructDecodesFromAnArrayWithExtraOrMissingOptionalTrailingFields() throws {
+    @Test("a struct decodes from a MessagePack array that has extra fields or lacks optional last ones")
+    func aStructDecodesFromAnArrayWithExtraOrMissingOptionalTrailingFields() throws {
         #expect(try decoder.decode(Point.self, from: [0x93, 1, 0xc0, 2]) == Point(x: 1, y: 2))
         #expect(try decoder.decode(Point.self, from: [0x95, 1, 0xc0, 2, 0xc0, 9]) == Point(x: 1, y: 2))
         let error = #expect(throws: DecodingError.self) { try decoder.decode(Point.self, from: [0x91, 1]) }
         #expect("\(try #require(error))".contains("has no key y"))
     }
 
-    @Test func aStructsArrayPositionsDoNotDependOnTheOrderOfCodingCalls() throws {
+    @Test("a struct's field positions in a MessagePack array do not depend on the order of encode calls")
+    func aStructsArrayPositionsDoNotDependOnTheOrderOfCodingCalls() throws {
         let value = Forwarding {
             var fields = $0.container(keyedBy: Key.self)
             try fields.encode(4, forKey: .fourth)
@@ -68,7 +71,8 @@ struct MessagePackStructArrayTests {
         #expect(try decoder.decode(Backwards.self, from: written(value)).numbers == [4, nil, 1])
     }
 
-    @Test func dictionariesEnumsAndClassesRemainMapsWhenStructsEncodeAsArrays() throws {
+    @Test("dictionaries, enums and classes remain MessagePack maps when structs encode as arrays")
+    func dictionariesEnumsAndClassesRemainMapsWhenStructsEncodeAsArrays() throws {
         final class Box: Encodable { let size = 1 }
         let shape = Shape.circle(radius: 2)
         let values: [any Encodable] = [["a": 1], shape, Shape.point, Forwarding(body: shape.encode), Box()]
@@ -77,14 +81,16 @@ struct MessagePackStructArrayTests {
         #expect(throws: DecodingError.self) { try decoder.decode(Shape.self, from: [0x91, 0x80]) }
     }
 
-    @Test func anEnumsAssociatedValuesDecodeFromAnArray() throws {
+    @Test("an enum's associated values decode from a MessagePack array")
+    func anEnumsAssociatedValuesDecodeFromAnArray() throws {
         let bytes = encoded {
             $0.write(MessagePackValue.map([.init(.string("circle"), .array([.integer(2)]))]))
         }
         #expect(try decoder.decode(Shape.self, from: bytes) == .circle(radius: 2))
     }
 
-    @Test func decodingOneArrayWithTwoCodingKeyTypesFails() {
+    @Test("decoding one MessagePack array as a struct with two different CodingKey types fails")
+    func decodingOneArrayWithTwoCodingKeyTypesFails() {
         struct Flattened: Decodable {
             init(from decoder: any Decoder) throws {
                 _ = try decoder.container(keyedBy: Key.self).decode(Int.self, forKey: .first)
@@ -94,7 +100,8 @@ struct MessagePackStructArrayTests {
         #expect(throws: DecodingError.self) { try decoder.decode(Flattened.self, from: [0x93, 1, 0xc0, 2]) }
     }
 
-    @Test func anArrayThatFailsToDecodeAsOneTypeStillDecodesAsAnother() throws {
+    @Test("a MessagePack array that fails to decode as one type still decodes as another")
+    func anArrayThatFailsToDecodeAsOneTypeStillDecodesAsAnother() throws {
         struct Wrapper: Decodable {
             init(from decoder: any Decoder) throws { _ = try Shape(from: decoder) }
         }
@@ -109,7 +116,7 @@ struct MessagePackStructArrayTests {
         #expect(try decoder.decode(Either.self, from: [0x93, 1, 0xc0, 2]).point == Point(x: 1, y: 2))
     }
 
-    @Test("coding that needs key names or repeats a field fails for a struct as an array")
+    @Test("MessagePack's struct-as-array mode refuses Codable code that needs key names or repeats a field")
     func whatHasNoPositionIsAnError() {
         let twice = Forwarding {
             var fields = $0.container(keyedBy: Key.self)

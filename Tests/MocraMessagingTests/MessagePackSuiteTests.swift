@@ -102,7 +102,7 @@ struct MessagePackSuiteTests {
         #expect(cases.count == 85 && cases.map(\.encodings.count).reduce(0, +) > 200)
     }
 
-    @Test("every encoding in the public suite decodes to its value")
+    @Test("every encoding in the public MessagePack test suite decodes to its value")
     func reading() throws {
         for testCase in try suite() {
             for encoding in testCase.encodings {

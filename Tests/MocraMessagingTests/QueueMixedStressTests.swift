@@ -17,7 +17,7 @@ struct QueueMixedStressTests {
 
     private typealias Queue = BoundedQueue<Item>
 
-    @Test("under mixed concurrent use, each element is received or returned exactly once")
+    @Test("with varied concurrent senders and receivers, a queue neither loses nor duplicates an element")
     func eachElementEndsInOneHand() async throws {
         let queue = Queue(
             QueueLimits(messagesMax: 7, bytesMax: 40, lanes: 3, laneStride: 3), size: { $0.bytes })

@@ -15,7 +15,7 @@ struct QueueModelTests {
     private static let steps = 100_000
 
     @Test(
-        "the queue machine agrees with its model on random operations",
+        "the bounded queue's state machine matches a simple model under random operations",
         arguments: TestSize.first(3, of: 0..<10 as Range<UInt64>))
     func agrees(seed: UInt64) {
         var random = SeededRandom(seed: seed)

@@ -26,7 +26,8 @@ struct QueueSequenceTests {
         #expect(!queue.isClosed && queue.count == 2)
     }
 
-    @Test func cancellationEndsALoopOnABusyQueue() async throws {
+    @Test("cancellation ends a for-await loop over a queue even while elements remain")
+    func cancellationEndsALoopOnABusyQueue() async throws {
         let queue = BoundedQueue<Int>(capacity: 4)
         for number in 1...3 { try await queue.send(number) }
         await Task {
@@ -35,7 +36,8 @@ struct QueueSequenceTests {
         #expect(queue.tryReceive() == 2)
     }
 
-    @Test func cancellationEndsAWaitingLoop() async throws {
+    @Test("cancellation ends an iteration that is waiting on an empty queue")
+    func cancellationEndsAWaitingLoop() async throws {
         let queue = BoundedQueue<Int>(capacity: 4)
         let loop = Task { await queue.first { _ in true } }
         #expect(try await queue.hasWaits(receivers: 1))

@@ -17,7 +17,8 @@ struct QueueStressTests {
     enum Style: CaseIterable, Sendable { case single, batch, attempts }
 
     @Test(
-        "four consumers get all elements of four producers, in order", arguments: Style.allCases,
+        "four consumers of a bounded queue get all elements of four producers, in order",
+        arguments: Style.allCases,
         Style.allCases)
     func fourByFour(_ sending: Style, _ receiving: Style) async throws {
         let queue = BoundedQueue<Message>(capacity: 7)

@@ -175,7 +175,8 @@ struct QueueTests {
         #expect(queue.statistics.sendWaitCount == end - 3)
     }
 
-    @Test func waitingSendersAreServedInOrder() async throws {
+    @Test("senders that wait on a full queue are admitted in order of arrival")
+    func waitingSendersAreServedInOrder() async throws {
         let queue = BoundedQueue<Int>(capacity: 1)
         try await queue.send(0)
         try await withThrowingTaskGroup(of: Void.self) { group in
@@ -189,7 +190,8 @@ struct QueueTests {
         }
     }
 
-    @Test func waitingReceiversAreServedInOrder() async throws {
+    @Test("receivers that wait on an empty queue get elements in order of arrival")
+    func waitingReceiversAreServedInOrder() async throws {
         let queue = BoundedQueue<Int>(capacity: 4)
         let takings = Takings()
         try await withThrowingTaskGroup(of: Void.self) { group in
@@ -207,7 +209,8 @@ struct QueueTests {
 
     // MARK: Cancellation
 
-    @Test func aCancelledSenderKeepsItsElement() async throws {
+    @Test("a sender cancelled while waiting on a full queue gets its element back")
+    func aCancelledSenderKeepsItsElement() async throws {
         let ended = Counter()
         let queue = BoundedQueue<Parcel>(capacity: 1)
         #expect(numberOf(queue.trySend(Parcel(0, ended))) == nil)
@@ -225,7 +228,7 @@ struct QueueTests {
         #expect(queue.count == 0)
     }
 
-    @Test("cancelling a waiting send throws .cancelled and enqueues nothing")
+    @Test("cancelling a send that waits on a full queue throws .cancelled and enqueues nothing")
     func cancellationIsAnErrorOfItsOwn() async throws {
         let queue = BoundedQueue<Int>(capacity: 1)
         try await queue.send(0)
@@ -243,7 +246,8 @@ struct QueueTests {
         #expect(queue.tryReceive() == 0 && queue.tryReceive() == nil)
     }
 
-    @Test func aCancelledReceiverLosesNothing() async throws {
+    @Test("after waiting receivers are cancelled, a queue's next element goes to the remaining receiver")
+    func aCancelledReceiverLosesNothing() async throws {
         let queue = BoundedQueue<Int>(capacity: 4)
         let first = Task { await queue.receive() }
         #expect(try await queue.hasWaits(receivers: 1))
@@ -259,7 +263,7 @@ struct QueueTests {
         #expect(await last.value == 7)
     }
 
-    @Test("a cancelled task can still send and receive if it need not wait")
+    @Test("a cancelled task can still send to and receive from a queue if it need not wait")
     func aCancelledTaskTakesWhatIsThere() async throws {
         let queue = BoundedQueue<Int>(capacity: 2)
         try await queue.send(1)
@@ -277,7 +281,8 @@ struct QueueTests {
     }
 
     /// Cancels at arbitrary moments. Every element is received, refused or left in the queue, exactly once.
-    @Test func racesOfCancellationLoseNothing() async throws {
+    @Test("cancelling a queue's senders and receivers at arbitrary moments loses no element")
+    func racesOfCancellationLoseNothing() async throws {
         let queue = BoundedQueue<Int>(capacity: 2)
         var seen: [Int] = []
         for round in 0..<2_000 {
@@ -298,7 +303,8 @@ struct QueueTests {
 
     // MARK: Closing
 
-    @Test func closingFailsSendersAndDrainsReceivers() async throws {
+    @Test("closing a queue fails its senders, and lets receivers take the remaining elements")
+    func closingFailsSendersAndDrainsReceivers() async throws {
         let queue = BoundedQueue<Int>(capacity: 2)
         #expect(queue.trySend(contentsOf: [1, 2, 3]).count == 2)
         let waiting = Task { await left(queue.offer(3)) }
@@ -320,7 +326,8 @@ struct QueueTests {
         #expect(queue.statistics.refusedCount == 6, "1 of a batch, a wait, an attempt, a send, 2 of a batch")
     }
 
-    @Test func closingWakesEveryReceiver() async throws {
+    @Test("closing an empty queue wakes every waiting receiver")
+    func closingWakesEveryReceiver() async throws {
         let queue = BoundedQueue<Int>(capacity: 2)
         await withTaskGroup(of: Bool.self) { group in
             for index in 0..<6 {
@@ -350,7 +357,7 @@ struct QueueTests {
 
     // MARK: Batches
 
-    @Test("a batch that fits one waiting receiver wakes only that receiver")
+    @Test("a batch sent to a queue wakes only one waiting receiver if that one can take it all")
     func aBatchWakesOneReceiverOnce() async throws {
         let queue = BoundedQueue<Int>(capacity: 16)
         let first = Task { await queue.receiveBatch(max: 10) }
@@ -365,7 +372,7 @@ struct QueueTests {
         #expect(queue.statistics.receiveWaitCount == 2, "neither had to wait twice")
     }
 
-    @Test("receiving a batch admits the waiting senders in order")
+    @Test("receiving a batch from a full queue admits the waiting senders in order")
     func aBatchAdmitsTheSendersThatWait() async throws {
         let queue = BoundedQueue<Int>(capacity: 2)
         try await withThrowingTaskGroup(of: Void.self) { group in
@@ -381,7 +388,8 @@ struct QueueTests {
         }
     }
 
-    @Test func batchesLargerThanTheQueueGoThrough() async throws {
+    @Test("a batch larger than a queue's capacity is delivered completely and in order")
+    func batchesLargerThanTheQueueGoThrough() async throws {
         let queue = BoundedQueue<Int>(capacity: 3)
         let sender = Task {
             var elements = Array(0..<100)
@@ -399,7 +407,8 @@ struct QueueTests {
         #expect(try await sender.value == 0)
     }
 
-    @Test func elementsThatCannotBeCopiedComeInBatches() async throws {
+    @Test("noncopyable elements can be received from a queue in batches")
+    func elementsThatCannotBeCopiedComeInBatches() async throws {
         let ended = Counter()
         let queue = BoundedQueue<Parcel>(capacity: 3)
         let receiver = Task {

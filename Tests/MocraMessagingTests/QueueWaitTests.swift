@@ -29,7 +29,8 @@ struct QueueWaitTests {
     }
 
     /// Small elements would fit, but must not overtake the large one that is waiting.
-    @Test func aLargeElementIsNotStarvedBySmallOnes() async throws {
+    @Test("small elements do not overtake a large one that waits for space in a queue")
+    func aLargeElementIsNotStarvedBySmallOnes() async throws {
         let queue = sized(100, bytes: 100)
         for _ in 0..<10 { try await queue.send(10) }
         let large = Task { try await queue.send(90) }
@@ -48,7 +49,7 @@ struct QueueWaitTests {
         #expect(await queue.receiveBatch(max: 9) == [90, 1])
     }
 
-    @Test("cancelling a large waiting send admits the smaller one behind it")
+    @Test("cancelling a large send that waits for queue space admits the smaller one behind it")
     func aCancelledLargeElementLetsTheOthersGo() async throws {
         let queue = sized(100, bytes: 100)
         try await queue.send(50)
@@ -62,7 +63,7 @@ struct QueueWaitTests {
         #expect(queue.bytes == 70)
     }
 
-    @Test("a send larger than the byte limit fails without waiting")
+    @Test("sending an element larger than a queue's byte limit fails without waiting")
     func whatNeverFitsIsRefusedWithoutAWait() async throws {
         let queue = sized(10, bytes: 100)
         await #expect(throws: QueueRefusal.tooLarge) { try await queue.send(101) }
@@ -82,7 +83,8 @@ struct QueueWaitTests {
 
     // MARK: Lanes
 
-    @Test func aHigherLaneIsTakenAndAdmittedFirst() async throws {
+    @Test("a queue serves high-priority elements and high-priority waiting senders first")
+    func aHigherLaneIsTakenAndAdmittedFirst() async throws {
         let queue = BoundedQueue<Int>(QueueLimits(messagesMax: 2, lanes: 2, laneStride: 100))
         try await queue.send(10, lane: 1)
         try await queue.send(11, lane: 1)
@@ -99,7 +101,8 @@ struct QueueWaitTests {
     }
 
     /// Lane 0 always has waiting senders. The sender in lane 1 is still admitted within one stride.
-    @Test func aWaitingSenderOfALowLaneGetsItsTurn() async throws {
+    @Test("a low-priority sender waiting on a full queue is not starved by high-priority senders")
+    func aWaitingSenderOfALowLaneGetsItsTurn() async throws {
         let queue = BoundedQueue<Int>(QueueLimits(messagesMax: 1, lanes: 2, laneStride: 4))
         try await queue.send(0)
         let low = Task { try await queue.send(99, lane: 1) }
@@ -120,7 +123,7 @@ struct QueueWaitTests {
 
     // MARK: Overflow
 
-    @Test("a full queue rejects, sheds or waits according to the overflow policy")
+    @Test("a full queue rejects a new element, drops an old one or waits, by its overflow policy")
     func theThreePolicies() async throws {
         let queue = BoundedQueue<Int>(QueueLimits(messagesMax: 2, lanes: 2))
         var shed = RingBuffer<Int>(capacity: 4)
@@ -143,7 +146,7 @@ struct QueueWaitTests {
         #expect(QueueOverflow.allCases.map(\.rawValue) == ["queue", "reject", "shed"])
     }
 
-    @Test("a send that may shed also wakes a waiting receiver")
+    @Test("a send with the drop-oldest policy wakes a receiver that waits on the empty queue")
     func sheddingFeedsAReceiverThatWaits() async throws {
         let queue = BoundedQueue<Int>(capacity: 1)
         let receiver = Task { await queue.receive() }
@@ -156,7 +159,7 @@ struct QueueWaitTests {
 
     // MARK: Pressure
 
-    @Test("pressure watchers wake at the high and the low watermark")
+    @Test("tasks that wait for a queue's backpressure to start or end wake at its watermarks")
     func pressureIsSeenByThoseWhoWait() async throws {
         let queue = BoundedQueue<Int>(
             QueueLimits(messagesMax: 8, highWatermark: 0.75, lowWatermark: 0.25))
@@ -186,7 +189,8 @@ struct QueueWaitTests {
     }
 
     /// Emptying the queue does not relieve it, because the waiting senders refill it at once.
-    @Test func sendersThatWaitKeepUpThePressure() async throws {
+    @Test("a queue keeps signalling backpressure while waiting senders refill it")
+    func sendersThatWaitKeepUpThePressure() async throws {
         let queue = BoundedQueue<Int>(QueueLimits(messagesMax: 2, highWatermark: 1, lowWatermark: 0))
         try await queue.send(0)
         try await queue.send(1)
@@ -204,7 +208,7 @@ struct QueueWaitTests {
         }
     }
 
-    @Test("a pressure watcher returns false when it is cancelled or the queue closes")
+    @Test("a wait for a queue's backpressure to change returns false on cancellation or close")
     func whoWatchesLearnsOfTheEnd() async throws {
         let queue = BoundedQueue<Int>(capacity: 4)
         let pressed = Task { await queue.untilPressured() }
@@ -245,7 +249,7 @@ struct QueueWaitTests {
     }
 
     @Test(
-        "an interrupted batch send keeps its unsent elements in order",
+        "a batch send interrupted by cancellation or a closed queue keeps its unsent elements in order",
         arguments: [QueueRefusal.cancelled, .closed])
     func whatIsLeftOfARingStaysInOrder(_ end: QueueRefusal) async throws {
         let ended = Counter()
@@ -269,7 +273,7 @@ struct QueueWaitTests {
         #expect(numberOf(attempt.popFirst()) == 5)
     }
 
-    @Test("a cancelled batch receive leaves the receiver's buffer unchanged")
+    @Test("a cancelled batch receive from a queue leaves the receiver's buffer unchanged")
     func aCancelledReceiverKeepsItsRing() async throws {
         let queue = BoundedQueue<Int>(capacity: 4)
         let receiver = Task { () -> [Int] in
@@ -302,7 +306,8 @@ struct QueueWaitTests {
         #expect(queue.drain().count == 0)
     }
 
-    @Test func finishingAQueueWaitsUntilItsLastElementIsReceived() async throws {
+    @Test("a queue's finish() closes it and waits until its last element is received")
+    func finishingAQueueWaitsUntilItsLastElementIsReceived() async throws {
         let queue = BoundedQueue<Int>(capacity: 4)
         #expect(queue.trySend(contentsOf: 0..<3).count == 3)
         let isOver = Counter()
@@ -322,7 +327,8 @@ struct QueueWaitTests {
         #expect(await queue.finish(), "it is empty already")
     }
 
-    @Test func aCancelledFinishLeavesTheQueueClosed() async throws {
+    @Test("cancelling a queue's finish() leaves the queue closed, with its elements intact")
+    func aCancelledFinishLeavesTheQueueClosed() async throws {
         let queue = BoundedQueue<Int>(capacity: 4)
         try await queue.send(1)
         let finished = Task { await queue.finish() }

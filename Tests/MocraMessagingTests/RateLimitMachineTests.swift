@@ -23,7 +23,7 @@ struct RateLimitMachineTests {
         #expect(limits.acquire(["a"], at: at(1_300)) == .wait(until: at(1_350)))
     }
 
-    @Test("an idle key allows one burst, and then returns to its rate")
+    @Test("the rate limiter allows an idle key one burst, and then enforces its rate")
     func burst() {
         var limits = Limits(defaultLimit: .init(perSecond: 10, burst: 3))
         for _ in 0..<3 { #expect(limits.acquire(["a"], at: at(0)) == .go) }
@@ -35,7 +35,7 @@ struct RateLimitMachineTests {
         #expect(limits.acquire(["a"], at: at(60_000)) == .wait(until: at(60_100)))
     }
 
-    @Test("a request takes a token from all of its keys or from none")
+    @Test("a request subject to several rate limits takes a token from all of them or from none")
     func severalKeys() {
         var limits = Limits()
         limits.setLimit(.init(perSecond: 1), for: "account")
@@ -74,7 +74,7 @@ struct RateLimitMachineTests {
     }
 
     @Test(
-        "no interval exceeds the rate plus one burst, and a request passes after its wait",
+        "under random requests, the rate limiter admits at most its rate plus one burst in any interval",
         arguments: TestSize.first(3, of: 0..<10 as Range<UInt64>))
     func promises(seed: UInt64) {
         var random = SeededRandom(seed: seed)

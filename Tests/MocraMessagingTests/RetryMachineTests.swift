@@ -33,7 +33,7 @@ struct RetryMachineTests {
         }
     }
 
-    @Test("full jitter is uniform from zero to the ceiling, inclusive")
+    @Test("a retry delay with full jitter is uniform from zero to the backoff ceiling, inclusive")
     func fullJitter() {
         let schedule = RetrySchedule.fullJitter(baseMs: 100, maxMs: 1_000)
         #expect(schedule.waitMs(retry: 1, random: 0) == 0)
@@ -55,7 +55,7 @@ struct RetryMachineTests {
         path: .init(schedule: .none, retriesMax: 2), us: .init(schedule: .none, retriesMax: 1),
         retryAfterMsMax: 5_000)
 
-    @Test("a failure that cannot be retried ends the request with the reason")
+    @Test("the retry policy gives up with a reason if a failure is not retryable or attempts run out")
     func reasons() {
         var machine = RetryMachine(simple)
         typealias Failure = RetryMachine.Failure
@@ -87,7 +87,7 @@ struct RetryMachineTests {
         #expect(decide(.min) == .after(ms: 100))
     }
 
-    @Test("local and network failures do not use the target's retry budget")
+    @Test("local and network failures do not use up the retry budget for server failures")
     func blame() {
         let scarce = RetryBudget.Configuration(ratio: 0, perSecondMin: 0.3, windowMs: 10_000)
         var machine = RetryMachine(
@@ -112,7 +112,7 @@ struct RetryMachineTests {
         #expect(machine.remaining(.target, at: at(1)) == 3)
     }
 
-    @Test("a target that is down sees a fifth more requests, not four times as many")
+    @Test("a 20% retry budget limits the extra requests to a failing server to about 20%")
     func outage() {
         var machine = RetryMachine(
             .init(target: .init(schedule: .none, retriesMax: 3, budget: .init(ratio: 0.2, perSecondMin: 1))))
@@ -136,7 +136,7 @@ struct RetryMachineTests {
 
 @Suite("Retry budget")
 struct RetryBudgetTests {
-    @Test("requests add to the retry budget and retries use it, until the window passes")
+    @Test("requests add to a retry budget and retries spend it, within a sliding window")
     func window() {
         var budget = RetryBudget(.init(ratio: 0.5, perSecondMin: 0, windowMs: 1_000))
         #expect(budget.take(at: at(0)) == false)
@@ -149,7 +149,7 @@ struct RetryBudgetTests {
         let second = budget.take(at: at(60))
         let third = budget.take(at: at(60))
         #expect(first && second && !third)
-        // All of that was in the first tenth of the window.
+        // Those requests and retries were in the window's first tenth, so they still count at 999 ms.
         #expect(budget.remaining(at: at(999)) == 0)
         budget.began(at: at(999))
         budget.began(at: at(999))
@@ -176,7 +176,7 @@ struct RetryBudgetTests {
     }
 
     @Test(
-        "in random histories, retries never exceed the window's budget",
+        "under random requests and failures, retries never exceed the sliding-window budget",
         arguments: TestSize.first(3, of: 0..<10 as Range<UInt64>))
     func promises(seed: UInt64) {
         var random = SeededRandom(seed: seed)

@@ -9,7 +9,7 @@ struct WatermarkMachineTests {
     private let marks = WatermarkMachine.Configuration(
         messagesHigh: 10, messagesLow: 4, bytesHigh: 1_000, bytesLow: 100)
 
-    @Test("pressure starts at either high watermark, and ends at both low ones")
+    @Test("backpressure starts at the high watermark of count or bytes, and ends when both are low")
     func hysteresis() {
         var machine = WatermarkMachine(marks)
         #expect(machine.level(messages: 9, bytes: 999) == nil)
@@ -24,7 +24,7 @@ struct WatermarkMachineTests {
         #expect(machine.level(messages: 0, bytes: 0) == .relieved)
     }
 
-    @Test("high watermarks of 1 and Int.max trigger at exactly those levels")
+    @Test("backpressure watermarks of 1 and Int.max trigger at exactly those queue depths")
     func extremes() {
         var never = WatermarkMachine(.init(messagesHigh: .max))
         #expect(never.level(messages: .max - 1, bytes: .max - 1) == nil)
@@ -36,7 +36,7 @@ struct WatermarkMachineTests {
     }
 
     @Test(
-        "with random levels, pressure and relief alternate and follow the watermarks",
+        "with random queue depths, backpressure turns on and off alternately, at its watermarks",
         arguments: TestSize.first(3, of: 0..<10 as Range<UInt64>))
     func promises(seed: UInt64) {
         var random = SeededRandom(seed: seed)

@@ -172,7 +172,7 @@ struct CookieJarTests {
         #expect(!fault.description.isEmpty)
     }
 
-    @Test func `a prefixed cookie is stored if it meets its prefix's rules`() {
+    @Test func `a __Host- or __Secure- cookie is stored if it meets its prefix's rules`() {
         var exchange = Exchange()
         #expect(exchange.set("https://a.test/", "__Host-a=1; Secure; Path=/") == nil)
         #expect(exchange.set("https://a.test/", "__Secure-b=2; Secure; Domain=a.test") == nil)
@@ -190,7 +190,7 @@ struct CookieJarTests {
         }
     }
 
-    @Test func `cookies are sent by path length, then by creation, even after an update`() {
+    @Test func `cookies are sent longest path first, then oldest first, even after an update`() {
         var exchange = Exchange()
         for field in ["a=1", "b=2; Path=/deep/er", "c=3; Path=/deep", "d=4", "a=5", "e; Path=/"] {
             #expect(exchange.set("https://a.test/", field) == nil)
@@ -232,7 +232,7 @@ struct CookieJarTests {
         #expect(exchange.sent("https://a.test/in") == "sid=good; sid=plain; sid=other")
     }
 
-    @Test func `a site at its cookie limit evicts insecure cookies, then unused ones`() {
+    @Test func `a site at its cookie limit evicts non-Secure cookies first, then the least recently used`() {
         var limits = CookieJar.Limits()
         limits.cookiesPerSite = 4
         var exchange = Exchange(jar: CookieJar(limits: limits))
@@ -250,7 +250,7 @@ struct CookieJarTests {
         #expect(exchange.jar.cookies(at: later).map(\.name) == ["a", "e", "f", "g"])
     }
 
-    @Test func `a jar at its memory limit keeps the cookies of active sites`() {
+    @Test func `a cookie jar at its memory limit keeps the cookies of recently used sites`() {
         var limits = CookieJar.Limits()
         limits.bytesMax = 100_000
         var exchange = Exchange(jar: CookieJar(limits: limits))
@@ -280,9 +280,7 @@ struct CookieJarTests {
 
     /// No Set-Cookie value may trap, produce an invalid Cookie header, or set a cookie for a foreign domain.
     @Test(arguments: TestSize.first(2, of: 0..<8 as Range<UInt64>))
-    func `the jar tolerates random Set-Cookie headers`(
-        seed: UInt64
-    ) {
+    func `the cookie jar tolerates random Set-Cookie headers`(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var limits = CookieJar.Limits()
         limits.cookiesPerSite = 5
@@ -347,7 +345,9 @@ struct CookieFileTests {
             ("not a host\tFALSE\t/\tFALSE\t0\ta\tb", "domain"), ("a.test\tFALSE\t/\tFALSE\t0\t\t", "neither"),
             ("a.test\tFALSE\t/\tFALSE\t0\t__Host-a\tb", "__Host-"),
             ("a.test\tFALSE\t/\tFALSE\t0\ta\t\u{1}", "control"),
-        ]) func `a malformed cookie line is reported without its value`(line: String, words: String)
+        ]) func `a malformed line of a cookie file is reported by number, without the cookie's value`(
+            line: String, words: String
+        )
     {
         let error = #expect(throws: CookieFileError.self) {
             try CookieFile.cookies(in: "# comment\n\n\(line)\n")

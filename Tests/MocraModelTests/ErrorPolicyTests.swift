@@ -58,12 +58,13 @@ struct ErrorPolicyTests {
         return facts
     }
 
-    @Test func `each error kind is in exactly one row of the policy table`() {
+    @Test func `this suite's table of expected error handling lists each error kind exactly once`() {
         #expect(Set(lines.flatMap(\.kinds)) == Set(ErrorKind.allCases))
         #expect(lines.flatMap(\.kinds).count == ErrorKind.allCases.count)
     }
 
-    @Test(arguments: lines) fileprivate func `each error gets the handling of its row in the policy table`(
+    @Test(arguments: lines)
+    fileprivate func `each error kind gets its expected default retries, backoff and final outcome`(
         line: Line
     ) {
         for kind in line.kinds {
@@ -92,7 +93,8 @@ struct ErrorPolicyTests {
         }
     }
 
-    @Test func `a failed fetch has the blame that the policy table gives its kind`() {
+    @Test
+    func `the fetcher and the error policy agree on whether each error is the site's, network's or ours`() {
         for kind in FetchErrorKind.allCases where ErrorPolicyRow.standard(ErrorKind(kind)).ending != .skip {
             #expect(ErrorKind(kind).blame == kind.blame, "\(kind)")
         }
@@ -112,7 +114,7 @@ struct ErrorPolicyTests {
         #expect(policy.decide(facts, random: .max).step == .retry(afterMs: 5_000, holdsHost: false))
     }
 
-    @Test func `a request or the configuration can lower the policy's retries`() {
+    @Test func `a request or the configuration can lower the error policy's number of retries`() {
         var facts = failure(.connect, after: 1)
         facts.requestLimit = 1
         #expect(policy.decide(facts, random: 0).step == .end(.item))
@@ -137,7 +139,7 @@ struct ErrorPolicyTests {
         return ErrorPolicy(requestMaxRetries: 3, overrides: list).decide(facts, random: .max)
     }
 
-    @Test func `an override sets what it names and nothing else`() {
+    @Test func `an error policy override changes only the settings that it specifies`() {
         let facts = failure(.connect, after: 3)
         #expect(decide(facts, { $0.deadLetter = .onExhausted }).step == .end(.deadLetter))
         #expect(
@@ -162,14 +164,14 @@ struct ErrorPolicyTests {
         #expect(decide(bomb, { $0.isRetryable = true }).step == .end(.item))
     }
 
-    @Test func `Retry-After applies even if an override removes the backoff`() {
+    @Test func `Retry-After applies even if an error policy override removes the backoff`() {
         var facts = failure(.http429)
         facts.retryAfterMs = 9_000
         let decision = decide(facts, { $0.backoff = RetrySchedule.none })
         #expect(decision.step == .retry(afterMs: 9_000, holdsHost: true))
     }
 
-    @Test func `the last matching override wins for each key`() {
+    @Test func `when several error policy overrides match, the last one wins for each setting`() {
         let decision = decide(
             failure(.connect),
             {
@@ -191,7 +193,7 @@ struct ErrorPolicyTests {
         ("example.org", true), ("www.example.org", true), ("badexample.org", false), ("org", false),
         ("example.org.evil.net", false), ("", false),
     ])
-    func `an override for a domain also matches its subdomains`(host: String, isMeant: Bool) {
+    func `an error policy override for a domain also matches its subdomains`(host: String, isMeant: Bool) {
         var facts = failure(.connect)
         facts.host = host
         let decision = decide(
@@ -203,7 +205,7 @@ struct ErrorPolicyTests {
         #expect(decision.alert == isMeant)
     }
 
-    @Test func `phase and event type narrow an override`() {
+    @Test func `an error policy override with a phase or event type applies only to matching failures`() {
         var facts = failure(.parse)
         facts.phase = .parse
         facts.eventType = .response
@@ -213,13 +215,13 @@ struct ErrorPolicyTests {
         #expect(!decide(facts, { ($0.eventType, $0.alert) = (.request, true) }).alert)
     }
 
-    @Test func `a catch-all override does not apply to skips and waits`() {
+    @Test func `a catch-all error policy override ignores robots.txt skips, sink waits and cancellations`() {
         #expect(decide(failure(.robots), { $0.deadLetter = .always }).step == .end(.skip))
         #expect(decide(failure(.sink), { $0.deadLetter = .always }).step == .wait(ms: 1_000))
         #expect(decide(failure(.cancelled), { $0.isRetryable = true }).step == .end(.waits))
     }
 
-    @Test func `an invalid override reports its key, its value and the valid values`() {
+    @Test func `an invalid error policy override is reported with its key, its value and the valid values`() {
         func faults(_ change: (inout PolicyOverride) -> Void) -> [String] {
             var override = PolicyOverride()
             change(&override)
@@ -249,7 +251,8 @@ struct ErrorPolicyTests {
 
     // MARK: Budgets
 
-    @Test func `an exhausted retry budget postpones only the retries that it covers`() {
+    @Test
+    func `an exhausted retry budget for site errors delays their retries, but not those of DNS errors`() {
         let budget = RetryBudget.Configuration(ratio: 0, perSecondMin: 1, windowMs: 2_000)
         var machine = ErrorPolicyMachine(ErrorPolicy(), budget: budget)
         let now = LoopInstant(nanoseconds: 5_000_000_000)
@@ -275,7 +278,7 @@ struct ErrorPolicyTests {
 
     // MARK: Thresholds
 
-    @Test func `consecutive failures stop the run, and a success resets the count`() {
+    @Test func `consecutive internal errors stop the run, and a success resets the count`() {
         var machine = ErrorThresholdMachine(taskMaxErrors: 3, moduleMaxErrors: [2, 2])
         #expect(machine.failed(.internal, module: 0) == nil)
         #expect(machine.failed(.config, module: 1) == nil)
@@ -290,7 +293,7 @@ struct ErrorPolicyTests {
         #expect(machine.failed(.internal, module: 0) == .task(errors: 4, last: .internal))
     }
 
-    @Test func `a module's own failures count for it alone, until it succeeds`() {
+    @Test func `each module's consecutive errors are counted separately, and reset when it succeeds`() {
         var machine = ErrorThresholdMachine(taskMaxErrors: 0, moduleMaxErrors: [2, 2])
         #expect(machine.failed(.parse, module: 0) == nil)
         #expect(machine.failed(.parse, module: 1) == nil)
@@ -303,7 +306,7 @@ struct ErrorPolicyTests {
         #expect(machine.failed(.generate, module: 1) == .module(1, errors: 2, last: .generate))
     }
 
-    @Test func `only the crawler's own errors stop a run, and a limit of 0 never does`() {
+    @Test func `only module and internal errors count towards a run's error limit, and 0 disables it`() {
         var machine = ErrorThresholdMachine(taskMaxErrors: 1, moduleMaxErrors: [1])
         let counted = ErrorKind.allCases.filter { machine.failed($0, module: 0) != nil }
         #expect(Set(counted) == [.parse, .generate, .middleware, .poison, .hang, .config, .internal])

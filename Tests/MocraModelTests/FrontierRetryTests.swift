@@ -32,7 +32,7 @@ struct FrontierRetryTests {
         #expect(RetryAfter.waitMs(field, now: now) == nil)
     }
 
-    @Test func `dates convert to day numbers and back`() {
+    @Test func `calendar dates convert to days since 1970 and back`() {
         #expect(WallClockInstant(milliseconds: 0).description == "1970-01-01T00:00:00.000Z")
         #expect(WallClockInstant(milliseconds: -1).description == "1969-12-31T23:59:59.999Z")
         #expect(WallClockInstant(milliseconds: 951_782_400_000).description == "2000-02-29T00:00:00.000Z")
@@ -66,7 +66,7 @@ struct FrontierRetryTests {
         ).step
     }
 
-    @Test func `a response's status decides whether it is retried`() throws {
+    @Test func `a 429 or 5xx response is retried, and other statuses are not`() throws {
         let page = ResponseClassifier.Step.status(isDeadLetter: false)
         #expect(try verdict(200) == .parse)
         #expect(try verdict(204) == .parse)
@@ -91,7 +91,7 @@ struct FrontierRetryTests {
         #expect(try verdict(429, retries: 3) == .status(isDeadLetter: true))
     }
 
-    @Test func `a failure's kind decides whether it is retried`() {
+    @Test func `a failed fetch is retried or given up according to its kind of error`() {
         func verdict(_ kind: ErrorKind, isRetryable: Bool = true, localRetries: Int = 0)
             -> ResponseClassifier.Step
         {
@@ -128,7 +128,7 @@ struct FrontierRetryTests {
     }
 
     @Test(arguments: [301, 302, 303, 307, 308])
-    func `a redirect keeps or drops the method, body and credentials`(
+    func `only a 307 or 308 keeps the method and body, and a cross-origin redirect drops credentials`(
         status: Int
     ) throws {
         let pending = try pending("http://a.test/")
@@ -158,7 +158,8 @@ struct FrontierRetryTests {
 
     // MARK: Scope
 
-    @Test func `a host pattern matches only the hosts that it covers`() throws {
+    @Test
+    func `a host pattern matches its exact host, or with a wildcard only that domain's subdomains`() throws {
         #expect(try HostPattern("Example.ORG").matches("example.org"))
         #expect(try !HostPattern("example.org").matches("www.example.org"))
         #expect(try HostPattern("*.example.org").matches("a.b.example.org"))

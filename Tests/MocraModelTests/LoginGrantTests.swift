@@ -7,7 +7,8 @@ struct LoginGrantTests {
     private let start = LoopInstant(nanoseconds: 1)
     private func session(_ id: Int) -> LoginGrantMachine.Session { .init(id: UInt64(id), headers: []) }
 
-    @Test func oneShardLogsInAndTheOthersWaitToReuseItsSession() {
+    @Test("one shard of a crawl logs in, and the others wait and reuse its session")
+    func oneShardLogsInAndTheOthersWaitToReuseItsSession() {
         var grants = LoginGrantMachine(grantMs: 1_000)
         #expect(grants.requested(by: 1, expired: nil, at: start) == .signIn)
         #expect(grants.requested(by: 2, expired: nil, at: start) == .wait)
@@ -21,7 +22,7 @@ struct LoginGrantTests {
         #expect(grants.requested(by: 1, expired: 7, at: start) == .use(session(8)))
     }
 
-    @Test("the holder of a login grant may ask again, and other shards wait until it expires")
+    @Test("while one shard is logging in, other shards wait until its turn to log in expires")
     func aGrantOutlivesItsEngineButNotItsTime() {
         var grants = LoginGrantMachine(grantMs: 1_000)
         #expect(grants.requested(by: 1, expired: nil, at: start) == .signIn)

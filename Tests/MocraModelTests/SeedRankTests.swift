@@ -19,7 +19,8 @@ struct SeedRankTests {
     }
 
     @Test(arguments: ["1.000", "1.234", "1,5", "2.5", "0", "-3", "high", "1e99"])
-    func `an unclear rank is reported and its seed is kept`(rank: String) throws {
+    func `a seed list's ambiguous or invalid rank gives a warning, and its seed is kept`(rank: String) throws
+    {
         let list = try seedList(Array("url;rank\na.test;1\nb.test;\(rank)".utf8))
         #expect(list.seeds.map(\.rank) == [1, nil])
         #expect(list.warnings.first?.hasPrefix("line 3: the rank \(rank) is") == true)
@@ -29,7 +30,7 @@ struct SeedRankTests {
         "url,rank\na.test,\nb.test,N/A", #"[{"url":"a.test","rank":null},"b.test"]"#,
         "[7,\"a.test\"]\n[9,\"b.test\"]",
     ])
-    func `a missing rank gives no warning`(text: String) throws {
+    func `a seed without a rank in a ranked seed list gives no warning`(text: String) throws {
         let list = try seedList(Array(text.utf8))
         #expect(list.seeds.map(\.rank) == [nil, nil])
         #expect(list.warnings.isEmpty)

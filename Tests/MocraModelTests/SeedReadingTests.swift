@@ -14,7 +14,8 @@ func seedList(_ bytes: [UInt8], name: String = "a") throws -> SeedList {
 
 @Suite("Reading large seed lists")
 struct SeedReadingTests {
-    @Test func `chunks of any size decode like the whole file`() throws {
+    @Test
+    func `a UTF-8 or UTF-16 seed file gives the same lines when it is read in chunks of any size`() throws {
         let text = "\u{FEFF}a😀\r\n\rb\n\r\né😀😀\rlast\u{1A}"
         let little = text.utf16.flatMap { [UInt8($0 & 0xFF), UInt8($0 >> 8)] }
         let big = text.utf16.flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }
@@ -33,7 +34,8 @@ struct SeedReadingTests {
         }
     }
 
-    @Test func `rows, line numbers and multi-line cells survive block boundaries`() throws {
+    @Test
+    func `a CSV seed list keeps its rows, line numbers and multi-line cells across read buffers`() throws {
         var text = "note,url\r\n"
         let padding = String(repeating: "x", count: 300)
         for row in 0..<600 {
@@ -51,7 +53,7 @@ struct SeedReadingTests {
         #expect(reader.warnings.map { $0.prefix(9) } == ["line 903 "])
     }
 
-    @Test func `random JSON gives the same inputs in chunks of any size`() {
+    @Test func `a JSON seed list with random text gives the same entries in chunks of any size`() {
         var random = SeededRandom(seed: 85)
         let parts = [
             "[", "]", "{", "}", ",", ":", "\"", "\\", "\n", "\r", " ", "#", "1", "null", "é", "\"url\":",

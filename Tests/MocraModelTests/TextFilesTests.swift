@@ -31,7 +31,7 @@ struct TextFilesTests {
         #expect(list.problems + list.warnings == [])
     }
 
-    @Test("bare domains get a scheme, and ambiguous seed lines are reported")
+    @Test("a seed list's bare domains get a scheme, and its ambiguous lines are reported")
     func domainsAndAmbiguousLists() throws {
         let rows: [(name: String, text: String, urls: String, messages: Int)] = [
             ("a", "1,a.test\n2,bücher.test", "https://a.test/ https://xn--bcher-kva.test/", 0),
@@ -93,7 +93,7 @@ struct TextFilesTests {
         #expect(file.problems.count == 1)
     }
 
-    @Test("mutated seed and cookie files are read without trapping or inventing rows")
+    @Test("corrupted seed and cookie files are read without a crash or extra entries")
     func mutatedFiles() throws {
         var random = SeededRandom(seed: 6)
         let alphabet = Array("\"\t\r\n ,;#:@/[=\u{301}\u{FEFF}".utf8)

@@ -122,7 +122,7 @@ struct APITests {
         try await node.stop()
     }
 
-    @Test("without a key, each route responds as the OpenAPI document says")
+    @Test("without an API key, each route responds as the OpenAPI document says")
     func description() async throws {
         let node = try await TestNode(Self.module, in: TemporaryDirectory())
         let answer = try await node.ask("/openapi.json", key: nil)

@@ -19,7 +19,7 @@ struct APITransportTests {
 
         """
 
-    @Test("the API requires client certificates, and reloads its own without a restart")
+    @Test("the API requires client certificates, and reloads its server certificate without a restart")
     func tls() async throws {
         let folder = try TemporaryDirectory()
         let (old, new) = (
@@ -116,7 +116,7 @@ struct APITransportTests {
         try await node.stop()
     }
 
-    @Test("the metrics port serves metrics and probes, but not the API")
+    @Test("the metrics port serves metrics and health checks, but not the API")
     func metricsPort() async throws {
         let node = try await TestNode(
             Self.module, in: TemporaryDirectory(),

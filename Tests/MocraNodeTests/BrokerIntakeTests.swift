@@ -104,7 +104,10 @@ private struct Simulation {
 
 // These never suspend, and would otherwise take all threads from the tests that wait with a deadline.
 @Suite(.serialized) struct BrokerIntakeTests {
-    @Test(arguments: [true, false]) func aSlowHostsBacklogWaitsInTheBroker(canPostpone: Bool) throws {
+    @Test(
+        "a slow host's backlog of tasks stays in the broker, and does not block other hosts' tasks",
+        arguments: [true, false])
+    func aSlowHostsBacklogWaitsInTheBroker(canPostpone: Bool) throws {
         var node = Simulation(intake: BrokerIntakeMachine(canPostpone: canPostpone))
         for number in 0..<11_000 { node.publish { single("\(number)", host: "slow.test", at: $0) } }
         node.publish { single("other", host: "other.test", at: $0) }
@@ -123,7 +126,10 @@ private struct Simulation {
         #expect(node.unacknowledged.isEmpty && node.intake.deferredCount == 0 && !node.intake.isFull)
     }
 
-    @Test(arguments: [true, false]) func aPausedStreamHoldsUpNoOther(canPostpone: Bool) throws {
+    @Test(
+        "a paused module's backlog of broker tasks does not block another module's tasks",
+        arguments: [true, false])
+    func aPausedStreamHoldsUpNoOther(canPostpone: Bool) throws {
         var node = Simulation(intake: BrokerIntakeMachine(canPostpone: canPostpone), paused: stream)
         for number in 0..<11_000 {
             node.publish { single("\(number)", host: "h\(number % 900).test", at: $0) }
@@ -137,7 +143,7 @@ private struct Simulation {
         #expect(node.unacknowledged.isEmpty && node.intake.deferredCount == 0)
     }
 
-    @Test("tasks that trickle in for a stalled host are parked in few batches")
+    @Test("broker tasks that trickle in for a stalled host are set aside in a few messages, and finish later")
     func aTrickleForASlowHostLeavesFewParkedBatches() throws {
         var node = Simulation(intake: BrokerIntakeMachine(canPostpone: false))
         for second in 0..<200 {
@@ -152,7 +158,8 @@ private struct Simulation {
         #expect(node.finished.count == 4_000 && node.unacknowledged.isEmpty)
     }
 
-    @Test func aHostThatBecomesFastGetsItsBacklogSoon() throws {
+    @Test("a stalled host's postponed broker tasks finish soon after the host becomes fast")
+    func aHostThatBecomesFastGetsItsBacklogSoon() throws {
         var node = Simulation(intake: BrokerIntakeMachine(canPostpone: true))
         for number in 0..<11_000 { node.publish { single("\(number)", host: "slow.test", at: $0) } }
         try node.advance(seconds: 20) { _ in 0 }
@@ -160,7 +167,8 @@ private struct Simulation {
         #expect(node.finished.count == 11_000)
     }
 
-    @Test func aBatchOfBrokerTasksIncludesTasksOfEveryWaitingHost() throws {
+    @Test("a batch of tasks taken from the broker includes tasks of every waiting host")
+    func aBatchOfBrokerTasksIncludesTasksOfEveryWaitingHost() throws {
         var intake = BrokerIntakeMachine(canPostpone: true)
         let now = BrokerIntakeMachine.Time(
             loop: LoopInstant(nanoseconds: 0), wall: WallClockInstant(milliseconds: 0))
@@ -172,7 +180,7 @@ private struct Simulation {
         #expect(batch.count == 50 && Set(batch.map(\.host)).count == 10)
     }
 
-    @Test("tasks deferred during a slow start finish promptly once hosts speed up")
+    @Test("broker tasks postponed while hosts were slow finish promptly once the hosts speed up")
     func aSlowStartLeavesNoIdleTime() throws {
         var node = Simulation(intake: BrokerIntakeMachine(canPostpone: true))
         for number in 0..<2_000 { node.publish { single("\(number)", host: "h\(number % 10).test", at: $0) } }
@@ -182,7 +190,10 @@ private struct Simulation {
         #expect(node.finished.count == 2_000)
     }
 
-    @Test(arguments: [true, false]) func scheduledTasksStartInTime(canPostpone: Bool) throws {
+    @Test(
+        "a broker task with a notBefore time runs within a few seconds of that time",
+        arguments: [true, false])
+    func scheduledTasksStartInTime(canPostpone: Bool) throws {
         var node = Simulation(intake: BrokerIntakeMachine(canPostpone: canPostpone))
         var random = SeededRandom(seed: 1)
         let starts = (0..<300).map { _ in Int.random(in: 1..<1_500, using: &random) }
@@ -235,7 +246,7 @@ private struct Simulation {
         #expect(Set(machine.finish().delivered) == Set(held.keys))
     }
 
-    @Test("a damaged stream message is refused, or survives a round trip")
+    @Test("a corrupted broker message of tasks is refused, or survives a round trip")
     func damagedMessagesAreRefusedOrSurviveAnotherEncoding() throws {
         var task = StreamTask(id: "a\"b", url: "http://a.test/", meta: ["k": "v\n"])
         (task.priority, task.notBefore) = (-7, WallClockInstant(milliseconds: 1_900_000_000_123))
@@ -258,7 +269,8 @@ private struct Simulation {
         }
     }
 
-    @Test func busyStreamsTakeTurns() throws {
+    @Test("when more accounts have streams of tasks than can run at once, they take turns")
+    func busyStreamsTakeTurns() throws {
         var table = RunTableMachine(RunTableLimits(runningMax: 1))
         for number in 0..<10 {
             let name = NodeStreams.Name(module: "pages", account: "\(number)")

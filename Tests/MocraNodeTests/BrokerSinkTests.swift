@@ -14,7 +14,7 @@ struct BrokerSinkTests {
         return records
     }
 
-    @Test(.timeLimit(.minutes(5)))
+    @Test("Kafka and NATS sinks each get every item, keyed by the item's ID", .timeLimit(.minutes(5)))
     func everySinkGetsEachItemUnderItsID() async throws {
         let (server, mock) = try await onThread { (try NATSServer(), try KafkaMock()) }
         let origin = try ScriptedOrigin { _ in .html("<h1>Page</h1><a href=/a></a><a href=/b></a>") }

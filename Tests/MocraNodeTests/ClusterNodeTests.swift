@@ -30,7 +30,8 @@ struct ClusterNodeTests {
         try #require(isReady, "\(node.log.value.joined())")
     }
 
-    @Test func standaloneNodeFoundsAClusterWithItsRunsSettingsAndPauses() async throws {
+    @Test("a standalone node that starts a new cluster keeps its runs, settings and pauses")
+    func standaloneNodeFoundsAClusterWithItsRunsSettingsAndPauses() async throws {
         let (origin, folder) = (try Self.site(), try TemporaryDirectory())
         let module = TestNode.titles(origin.url())
         let single = try await TestNode(module, in: folder)
@@ -66,7 +67,8 @@ struct ClusterNodeTests {
         try await first.stop()
     }
 
-    @Test func dispatchWithSeedsReplacesTheModulesOwn() async throws {
+    @Test("a run dispatched through the API with seed URLs crawls those instead of the module's own")
+    func dispatchWithSeedsReplacesTheModulesOwn() async throws {
         let origin = try Self.site()
         let node = try await TestNode(TestNode.titles(), in: TemporaryDirectory())
         let id = try await node.dispatch(#"{"module": "titles", "seeds": ["\#(origin.url("/1"))"]}"#)

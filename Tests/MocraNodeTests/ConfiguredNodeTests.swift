@@ -27,7 +27,7 @@ struct ConfiguredNodeTests {
         try await node.stop()
     }
 
-    @Test("an item that is too large for its account makes its page a dead letter")
+    @Test("a page is dead-lettered if one of its items exceeds the account's size limit")
     func itemSize() async throws {
         let origin = try ScriptedOrigin { request in
             .html(
@@ -45,7 +45,7 @@ struct ConfiguredNodeTests {
         try await node.stop()
     }
 
-    @Test("a reader of /events beyond event_bus.concurrency gets 429")
+    @Test("an /events subscriber beyond the limit of event_bus.concurrency gets 429")
     func readers() async throws {
         let node = try await TestNode(
             "[event_bus]\nconcurrency = 1\n" + TestNode.titles(), in: TemporaryDirectory())

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Dashboard files")
 struct DashboardFileTests {
-    @Test("every dashboard file is served as in the source, even at the lowest rate limit")
+    @Test("the API serves every dashboard file unchanged, even at the lowest API rate limit")
     func embedded() async throws {
         let node = try await TestNode(
             TestNode.titles(), in: TemporaryDirectory(), environment: ["MOCRA_API__RATE_LIMIT": "1"])

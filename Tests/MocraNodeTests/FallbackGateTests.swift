@@ -37,7 +37,7 @@ struct FallbackGateTests {
         var workflow: Workflow { Workflow { List(url: url) --> Detail() } }
     }
 
-    @Test("the API lists used fallback gates, and resets them for one run or for all")
+    @Test("the API lists and resets the record of steps that already had a parent page refetched")
     func reset() async throws {
         let origin = try ScriptedOrigin { _ in .html("") }
         let node = try await TestNode(

@@ -44,7 +44,7 @@ struct HealthTests {
         try await node.stop()
     }
 
-    @Test("a node with an unresponsive webhook starts degraded, and recovers with it")
+    @Test("a node whose webhook is unresponsive starts as degraded, and is healthy once it responds")
     func degraded() async throws {
         let isSilent = Locked(true)
         let hook = try ScriptedOrigin { _ in isSilent.value ? Script([.pause(ms: 5_000)]) : .html("") }

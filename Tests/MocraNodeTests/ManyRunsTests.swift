@@ -22,7 +22,7 @@ struct ManyRunsTests {
         TestNode.titles(origin.url()).replacing("titles", with: name)
     }
 
-    @Test func `a huge run and many small ones all progress, and a cancellation costs only its run`()
+    @Test func `small runs finish beside an endless run, and cancelling one run affects no other`()
         async throws
     {
         // Every page links to two new ones, so this run always wants more than the whole pool.
@@ -83,7 +83,9 @@ struct ManyRunsTests {
     }
 
     @Test(arguments: [false, true])
-    func `a compiled module uses the shared loops only if it opts in`(optsIn: Bool) async throws {
+    func `a Swift module shares I/O threads and connections with other runs only if it opts in`(optsIn: Bool)
+        async throws
+    {
         let stuck = try ScriptedOrigin(address: "127.0.0.2") { _ in Script([.pause(ms: 600_000)]) }
         let origin = try ScriptedOrigin { _ in .html("<h1>Page</h1>") }
         let module = NodeModule(Compiled(start: [Request(try WebURL(origin.url()))]))

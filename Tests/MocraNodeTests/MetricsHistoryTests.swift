@@ -10,7 +10,7 @@ import Testing
 struct MetricsHistoryTests {
     private typealias Reading = MetricsHistory.Reading
 
-    @Test("the history turns counters into rates, and keeps each step's peak queue depth")
+    @Test("the metrics history turns counters into rates, and keeps each interval's peak queue depth")
     func rates() {
         var history = MetricsHistory(.fiveMinutes)
         history.record(Reading())
@@ -27,7 +27,7 @@ struct MetricsHistoryTests {
         #expect(samples.map(\.queuedUrls) == [90, 3])
     }
 
-    @Test("the history computes latency percentiles from each step's own fetches")
+    @Test("the metrics history computes latency percentiles from each interval's own fetches")
     func latency() {
         var history = MetricsHistory(.fiveMinutes)
         var reading = Reading()
@@ -42,7 +42,9 @@ struct MetricsHistoryTests {
         #expect(found == expected)
     }
 
-    @Test("the history drops samples that are older than its range", arguments: MetricsHistory.Range.allCases)
+    @Test(
+        "the metrics history drops samples that are older than its time range",
+        arguments: MetricsHistory.Range.allCases)
     func bounded(_ range: MetricsHistory.Range) {
         var history = MetricsHistory(range)
         for uptimeMs in stride(from: 0, through: 2 * range.spanMs, by: range.stepMs / 2) {

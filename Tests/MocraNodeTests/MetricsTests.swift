@@ -123,7 +123,7 @@ struct MetricsTests {
         let values = try await Self.values(node)
         #expect(values["mocra_frontier_urls{state=queued}"] == 0 && values["mocra_buffers{loop=0}"] == 512)
         #expect(values["mocra_ring_loop_seconds_sum{loop=0}"] ?? 0 > 0)
-        // Connect, send and receive.
+        // The fetch has at least three completions: connect, send and receive.
         #expect(values["mocra_ring_cqe_batch_sum{loop=0}"] ?? 0 >= 3)
         struct Host: Decodable { var ageMs, blockedMs: Int }
         for rank in ["age", "blocked"] {
@@ -133,7 +133,7 @@ struct MetricsTests {
         try await node.stop()
     }
 
-    @Test("dispatches to a full run queue are counted, and do not block a cancel request")
+    @Test("API requests that wait on a full run queue are counted, and do not block a cancel request")
     func backpressure() async throws {
         let node = try await TestNode(
             "[limits]\nmax_queue_depth = 1\n" + TestNode.titles(), in: TemporaryDirectory(),

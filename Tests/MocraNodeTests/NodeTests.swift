@@ -34,7 +34,7 @@ struct NodeTests {
         }
     }
 
-    @Test("a dispatch runs once per idempotency key, and the API reports its results")
+    @Test("a run dispatched twice with one idempotency key runs once, and the API reports its results")
     func run() async throws {
         let origin = try Self.site(20) { .html("<h1>Page \($0)</h1>") }
         let node = try await TestNode(Self.module(origin.url()), in: TemporaryDirectory())
@@ -143,7 +143,7 @@ struct NodeTests {
         try await node.stop()
     }
 
-    @Test("a module with a cron schedule runs repeatedly without a dispatch")
+    @Test("a node runs a module with a cron schedule repeatedly, without any API request")
     func schedule() async throws {
         let origin = try Self.site(1) { .html("<h1>Page \($0)</h1>") }
         let node = try await TestNode(

@@ -30,7 +30,7 @@ struct OperationTests {
         var order: Order?
     }
 
-    @Test("a host's delay override survives a restart, and the host can be dropped and reset")
+    @Test("the API can set a host's delay across a restart, drop its queued URLs and reset it")
     func hosts() async throws {
         let origin = try Self.site(50)
         let folder = try TemporaryDirectory()
@@ -122,7 +122,7 @@ struct OperationTests {
         try await node.stop()
     }
 
-    @Test("of several profiles the one with the most conditions wins")
+    @Test("when several settings profiles match a run, the most specific one wins")
     func profiles() throws {
         let folder = try TemporaryDirectory()
         defer { withExtendedLifetime(folder) {} }
@@ -143,7 +143,7 @@ struct OperationTests {
         #expect(resolution.entries == ["modules/books@1", "profiles/z-all@2", "profiles/a-books@3"])
     }
 
-    @Test("a readiness override applies until it is cleared or expires")
+    @Test("a component marked not ready through the API stays so until the mark is cleared or expires")
     func readiness() async throws {
         let origin = try Self.site(1)
         let node = try await TestNode(TestNode.titles(origin.url()), in: TemporaryDirectory())
@@ -166,7 +166,7 @@ struct OperationTests {
         try await node.stop()
     }
 
-    @Test("a reload applies a valid configuration file and refuses an invalid one")
+    @Test("a node's reload applies a valid configuration file and refuses an invalid one")
     func reload() async throws {
         let node = try await TestNode(
             TestNode.titles("http://127.0.0.1:1/") + "[limits]\nmax_queue_depth = 7\n",
@@ -182,7 +182,7 @@ struct OperationTests {
         try await node.stop()
     }
 
-    @Test("a suspended step continues once it is approved through the API")
+    @Test("a step that awaits approval continues once it is approved through the API")
     func suspensions() async throws {
         let origin = try ScriptedOrigin { request in
             .html(request.target == "/" ? "<h1 data-id=7>An offer</h1>" : "<p class=stock>3</p>")

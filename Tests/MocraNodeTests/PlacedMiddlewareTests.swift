@@ -10,7 +10,10 @@ struct PlacedMiddlewareTests {
         func failed(_ failure: FetchFailure, _ attempt: FetchAttempt) -> FetchVerdict { .retry() }
     }
 
-    @Test func `middleware with an overridden weight still gets its fetch hooks called`() async throws {
+    @Test
+    func `middleware whose position is overridden in the configuration still has its fetch hooks called`()
+        async throws
+    {
         let placed = PlacedMiddleware(base: Retrying(), weight: 5)
         let page = try FixturePage("http://a.test/", html: "")
         let attempt = FetchAttempt(

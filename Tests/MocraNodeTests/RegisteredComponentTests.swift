@@ -69,7 +69,8 @@ struct RegisteredComponentTests {
         return registry
     }
 
-    @Test func sinkIsCheckedOpenedForEachRunAndReloaded() async throws {
+    @Test("a node health-checks a custom sink, opens it for each run and reloads its settings")
+    func sinkIsCheckedOpenedForEachRunAndReloaded() async throws {
         let (entries, isOpen) = (Locked<[String]>([]), Locked(false))
         var registry = ComponentRegistry()
         try registry.register(
@@ -93,7 +94,8 @@ struct RegisteredComponentTests {
             entries.value == ["first \(first)", "first \(first)", "second \(second)", "second \(second)"])
     }
 
-    @Test func downloaderFetchesThroughTheRunsClient() async throws {
+    @Test("a node health-checks a custom downloader, which fetches with the run's HTTP client")
+    func downloaderFetchesThroughTheRunsClient() async throws {
         let origin = try ScriptedOrigin { _ in .html("<title>Copy</title>") }
         let node = try await TestNode(
             "[downloaders.mirror]\nsource = '\(origin.url("/copy"))'\nfault = 'cold'\n"
@@ -107,7 +109,8 @@ struct RegisteredComponentTests {
         try await node.stop()
     }
 
-    @Test func addressPolicyAppliesBeforeTheDownloader() async throws {
+    @Test("a URL at a private address is blocked before a custom downloader is called")
+    func addressPolicyAppliesBeforeTheDownloader() async throws {
         let origin = try ScriptedOrigin { _ in .html("<title>Private</title>") }
         var layers = ConfigurationLayers()
         layers.registry = try mirrorRegistry()

@@ -14,7 +14,7 @@ struct RunBreakerTests {
         return record
     }
 
-    @Test("repeated failed runs open a module's breaker until a probe run succeeds")
+    @Test("repeated failed runs open a module's circuit breaker until a probe run succeeds")
     func breaker() {
         var limits = RunTableLimits()
         limits.breaker = .init(failuresMax: 2, windowMs: 1_000, openMs: 5_000, probesMax: 1)
@@ -44,7 +44,7 @@ struct RunBreakerTests {
         #expect(table.failedCount == 4)
     }
 
-    @Test("a probe run that outlasts the breaker's window lets other runs start")
+    @Test("a module's circuit breaker lets other runs start if its probe run takes too long")
     func longProbe() {
         let settings = RunBreakerMachine.Settings(
             failuresMax: 1, windowMs: 1_000, openMs: 5_000, probesMax: 1)

@@ -25,7 +25,7 @@ struct RunRecordJSONTests {
         return record
     }
 
-    @Test func `a run record's JSON equals what JSONEncoder writes`() throws {
+    @Test func `a run record's custom JSON encoding equals what JSONEncoder writes`() throws {
         for record in [Self.fresh, try Self.full()] {
             #expect(
                 String(decoding: try record.json(), as: UTF8.self)
@@ -34,7 +34,10 @@ struct RunRecordJSONTests {
     }
 
     /// A new optional field would pass the test above while it is nil.
-    @Test func `the sample run record sets every field except scrapeJob`() throws {
+    @Test
+    func `the run record used to test JSON encoding has a value in every optional field but scrapeJob`()
+        throws
+    {
         let record = try Self.full()
         let unset = ([record, record.figures, record.figures.ledger] as [Any])
             .flatMap { Mirror(reflecting: $0).children }.filter { "\($0.value)" == "nil" }

@@ -37,7 +37,8 @@ struct RunTableTests {
         #expect(table.next(at: Self.now)?.id == "3")
     }
 
-    @Test func lockedModuleHasOneRunAtATime() {
+    @Test("a module with a lock has one run at a time, while other modules' runs start")
+    func lockedModuleHasOneRunAtATime() {
         var table = RunTableMachine(
             .init(lockedModules: ["a"]), [record("1"), record("2"), record("3", "b")])
         #expect([table.next(at: Self.now)?.id, table.next(at: Self.now)?.id] == ["1", "3"])
@@ -47,7 +48,7 @@ struct RunTableTests {
         #expect(table.next(at: Self.now)?.id == "2")
     }
 
-    @Test("an idempotency key returns its run even after the run has ended")
+    @Test("a repeated idempotency key returns the original run, even after that run has ended")
     func idempotency() {
         var table = table()
         _ = table.admit(record("1", key: "k"))
@@ -88,7 +89,7 @@ struct RunTableTests {
         #expect(table.cancel("1", at: Self.now) == .none)
     }
 
-    @Test("a restart requeues a running run, but a stop by its module is final")
+    @Test("a node's restart requeues an interrupted run, but a run that its module stopped stays stopped")
     func restart() {
         var running = record("1")
         running.state = .running
@@ -100,7 +101,7 @@ struct RunTableTests {
         #expect(table.runs["1"]?.state == .stopped)
     }
 
-    @Test("a run does not start while its store is held open")
+    @Test("a queued run does not start while another operation has its store open")
     func holding() {
         var table = table()
         _ = table.admit(record("1"))
@@ -112,7 +113,7 @@ struct RunTableTests {
         #expect(table.hold("1") == false)
     }
 
-    @Test("a run is requeued if its pause is lifted before it has stopped")
+    @Test("a run that is resumed while it is still stopping for a pause is requeued")
     func shortPause() {
         var table = table()
         _ = table.admit(record("1"))
@@ -148,7 +149,7 @@ struct RunTableTests {
         #expect(next.runs["1"]?.state == .cancelled)
     }
 
-    @Test("undoing a run's admission restores the run that was shed for it")
+    @Test("rolling back a new run's admission restores the queued run that was dropped to make space")
     func forgetting() {
         var table = table(waiting: 1, .shed)
         _ = table.admit(record("1"))

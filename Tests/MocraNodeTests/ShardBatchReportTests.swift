@@ -26,7 +26,7 @@ struct ShardBatchReportTests {
         ]
     }
 
-    @Test func `batched shard reports survive encoding and decoding`() throws {
+    @Test func `a batch of shard status reports survives encoding and decoding`() throws {
         let decoded = try #require(try ShardBatchReport.decode(try ShardBatchReport.encode(Self.reports)))
         func json(_ reports: [ShardBatchReport]) throws -> Data {
             try NodeFiles.encoder.encode((0..<3).map { position in reports.map { $0.report(at: position) } })
@@ -35,11 +35,14 @@ struct ShardBatchReportTests {
         #expect(decoded.map { $0.report(at: 0).part?.observation.isIdle } == [nil, true])
     }
 
-    @Test func `an earlier version's JSON is not mistaken for a batch of shard reports`() throws {
+    @Test
+    func `a shard status report in an earlier version's JSON is not misread as the binary batch format`()
+        throws
+    {
         #expect(try ShardBatchReport.decode(Array(try JSONEncoder().encode([ShardReport(shard: 0)]))) == nil)
     }
 
-    @Test func `damaged shard reports do not crash the decoder`() throws {
+    @Test func `corrupted shard status reports do not crash the decoder`() throws {
         let bytes = try ShardBatchReport.encode(Self.reports)
         for count in bytes.indices {
             #expect(((try? ShardBatchReport.decode(Array(bytes[..<count]))) ?? []).count < 2)

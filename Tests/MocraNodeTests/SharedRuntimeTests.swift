@@ -8,7 +8,8 @@ import Testing
 
 @Suite("Runs on one runtime")
 struct SharedRuntimeTests {
-    @Test func aRunWithSlowHostsLeavesRoomForAnother() async throws {
+    @Test("a run whose slow fetches fill the connection pool does not block another run")
+    func aRunWithSlowHostsLeavesRoomForAnother() async throws {
         let folder = try TemporaryDirectory()
         let slow = try ScriptedOrigin { request in
             guard request.target == "/" else { return Script([.pause(ms: 600_000)]) }
@@ -36,7 +37,8 @@ struct SharedRuntimeTests {
         try await node.stop()
     }
 
-    @Test func onePageRunsFetchRobotsOnce() async throws {
+    @Test("thirty one-page runs on a node fetch the site's robots.txt only once")
+    func onePageRunsFetchRobotsOnce() async throws {
         let origin = try ScriptedOrigin { request in
             .html(
                 request.target == "/" ? "<h1>Page</h1><a href=/private>x</a>" : "User-agent: *\nDisallow: /p")
@@ -51,7 +53,8 @@ struct SharedRuntimeTests {
         #expect(origin.requests.map(\.target) == ["/robots.txt"] + Array(repeating: "/", count: 30))
     }
 
-    @Test func filesLostInAPowerCutAreRewrittenFromTheStore() async throws {
+    @Test("a node restores lost run directories and run.json files from its store at start-up")
+    func filesLostInAPowerCutAreRewrittenFromTheStore() async throws {
         let folder = try TemporaryDirectory()
         let origin = try ScriptedOrigin { _ in .html("<h1>Page</h1>") }
         var node = try await TestNode(TestNode.titles(origin.url()), in: folder)
@@ -74,7 +77,8 @@ struct SharedRuntimeTests {
         #expect(origin.requests.count == 2)
     }
 
-    @Test func aRunWhoseItemsFileWasDeletedFailsAlone() async throws {
+    @Test("a resumed run whose items file was deleted fails, and other runs still work")
+    func aRunWhoseItemsFileWasDeletedFailsAlone() async throws {
         let folder = try TemporaryDirectory()
         let origin = try ScriptedOrigin { _ in .html("<h1>Page</h1><a href=/next>x</a>") }
         var node = try await TestNode(
@@ -92,7 +96,7 @@ struct SharedRuntimeTests {
         try await node.stop()
     }
 
-    @Test(arguments: [false, true])
+    @Test("a backup fails if a run links to a shared store that is missing", arguments: [false, true])
     func aBackupRefusesALinkToAMissingStore(isOfOneRun: Bool) async throws {
         let folder = try TemporaryDirectory()
         let origin = try ScriptedOrigin { _ in .html("<h1>Page</h1>") }
@@ -107,7 +111,8 @@ struct SharedRuntimeTests {
         #expect(error?.description.contains("the shared store that it links to is missing") == true)
     }
 
-    @Test func aBackupOfOneRunHasItsRows() async throws {
+    @Test("a backup of one run includes only that run's rows from the node's shared store")
+    func aBackupOfOneRunHasItsRows() async throws {
         let folder = try TemporaryDirectory()
         let origin = try ScriptedOrigin { _ in .html("<h1>Page</h1>") }
         let node = try await TestNode(TestNode.titles(origin.url()), in: folder)

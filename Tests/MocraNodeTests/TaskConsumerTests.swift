@@ -44,7 +44,7 @@ struct TaskConsumerTests {
         [.acknowledge(.init(partition: 0, offset: Int64(ticket))), .release(ticket)]
     }
 
-    @Test("a consumer with two slots prefetches one more task, and then pauses")
+    @Test("a broker consumer with two run slots prefetches one more task, and then pauses")
     func prefetchesLittleBeyondItsSlots() {
         let rig = Rig()
         #expect(rig.limit == 3)
@@ -53,14 +53,15 @@ struct TaskConsumerTests {
         #expect(rig.send(.ended(2, .done)) == acknowledged(2) + [.attempt(3), .setPaused(false)])
     }
 
-    @Test func aPartitionIsHandedOverOnceItsRunningTasksHaveEnded() {
+    @Test("a consumer releases a revoked broker partition once its running tasks have ended")
+    func aPartitionIsHandedOverOnceItsRunningTasksHaveEnded() {
         let rig = Rig(slots: 4)
         for ticket in 1...3 { _ = rig.receive(ticket) }
         _ = rig.receive(4, partition: 1)
         _ = rig.receive(5)
         #expect(rig.send(.revoking([0])) == [.release(5)])
         #expect(rig.send(.ended(1, .done)) == acknowledged(1))
-        // The next owner makes the retry, and a paused run is not worth waiting for.
+        // A failed task is left for the next owner to retry, and a paused task does not delay the handover.
         #expect(rig.send(.ended(2, .failed)) == [.release(2)])
         #expect(rig.send(.blocked(3, true)) == [.handOver])
         #expect(rig.send(.revoked([0])) == [])
@@ -68,7 +69,7 @@ struct TaskConsumerTests {
         #expect(rig.receive(6) == [.attempt(6)])
     }
 
-    @Test("a failed task is retried with backoff, and then dead-lettered")
+    @Test("a failed broker task is retried with backoff, and then dead-lettered")
     func retriesWithBackoffThenDeadLetters() {
         let rig = Rig(slots: 1)
         _ = rig.receive(1)
@@ -85,7 +86,7 @@ struct TaskConsumerTests {
         #expect(rig.receive(3) + rig.send(.ended(3, .invalid)) == [.attempt(3), .deadLetter(3)])
     }
 
-    @Test("a task refused for overload keeps its slot and uses up no retry")
+    @Test("a broker task that an overloaded node refuses keeps its slot and uses up no retry")
     func overloadKeepsTheSlotAndTheRetries() {
         let rig = Rig(slots: 1, retries: 1)
         _ = rig.receive(1) + rig.receive(2)
@@ -96,7 +97,7 @@ struct TaskConsumerTests {
         #expect(rig.send(.ended(1, .failed)) == [.attempt(2), .setPaused(false)])
     }
 
-    @Test("a blocked task frees its slot but counts against the consumer's capacity")
+    @Test("a broker task whose run is paused frees its run slot, but counts against the prefetch limit")
     func blockedTasksCountOnlyAgainstTheCapacity() {
         let rig = Rig(slots: 1, capacity: 4)
         for ticket in 1...3 {
@@ -106,7 +107,8 @@ struct TaskConsumerTests {
         #expect(rig.send(.ended(4, .done)) == acknowledged(4) + [.setPaused(false)])
     }
 
-    @Test func largeTasksPauseTheConsumer() {
+    @Test("a broker consumer pauses while the tasks that it holds exceed its byte limit")
+    func largeTasksPauseTheConsumer() {
         let rig = Rig(slots: 8, bytes: 1 << 20)
         #expect(rig.limit == 1)
         #expect(rig.receive(1, bytes: 600_000) == [.attempt(1)])
@@ -114,14 +116,16 @@ struct TaskConsumerTests {
         #expect(rig.send(.ended(1, .done)) == acknowledged(1) + [.setPaused(false)])
     }
 
-    @Test func aPausedNodeStartsNothing() {
+    @Test("a paused node starts no broker task until it is resumed")
+    func aPausedNodeStartsNothing() {
         let rig = Rig(slots: 4)
         #expect(rig.send(.accepting(false)) == [.setPaused(true)])
         #expect(rig.receive(1) == [])
         #expect(rig.send(.accepting(true)) == [.attempt(1), .setPaused(false)])
     }
 
-    @Test func revokedTasksAreNeitherAcknowledgedNorRetried() {
+    @Test("tasks from a revoked broker partition are neither acknowledged nor retried")
+    func revokedTasksAreNeitherAcknowledgedNorRetried() {
         let rig = Rig()
         _ = rig.receive(1) + rig.receive(2, partition: 1) + rig.receive(3, partition: 1)
         #expect(rig.send(.revoked([1])) == [.release(3), .setPaused(false)])
@@ -130,7 +134,7 @@ struct TaskConsumerTests {
     }
 
     @Test(
-        "in random histories, each task is acknowledged once, and only after it ends",
+        "under random events, each broker task is acknowledged once, and only after it ends",
         arguments: 1...20 as ClosedRange<UInt64>)
     func randomHistoriesLoseNothing(seed: UInt64) {
         var random = SeededRandom(seed: seed)
@@ -198,7 +202,7 @@ struct TaskConsumerTests {
         return .letter(DeadLetter(carrier: carrier, message: DeadLetterMessage()))
     }
 
-    @Test("a full dead-letter index lists further entries as earlier ones are removed")
+    @Test("a full in-memory index of dead letters loads more from the broker as earlier ones are removed")
     func theIndexIsBoundedAndCatchesUp() {
         var index = TaskDeadLetterMachine(capacity: 2)
         var topic = [letter(1), letter(1), .unknown, letter(2), letter(3), letter(4), letter(5)]
@@ -213,7 +217,7 @@ struct TaskConsumerTests {
         topic += [.tombstone(id(1)), .tombstone(id(2)), .tombstone(id(3))]
         #expect(open() == [id(5), id(4)])
         #expect(index.unlisted == 0 && index.trimOffset == 5)
-        // Retention, and then a recreated topic.
+        // Retention deletes old records, and then the topic is recreated.
         index.observe(stored: 6..<10)
         #expect(open() == [id(5)])
         topic = [letter(9)]

@@ -55,7 +55,8 @@ struct TaskDecoderTests {
         }
     }
 
-    @Test func misplacedSeedsDoNotStartTheWholeModule() throws {
+    @Test("a task message with misplaced or empty seeds is refused instead of running the whole module")
+    func misplacedSeedsDoNotStartTheWholeModule() throws {
         let head = #""version": 1, "kind": "task", "module": "books", "id": "\#(Self.id)", "created": 1"#
         for fields in [#""seeds": ["u"]"#, #""message": {"seeds": []}"#, #""message": {"seed": ["u"]}"#] {
             let task = decoder.decode(message(Array("{\(head), \(fields)}".utf8)))
@@ -90,7 +91,8 @@ struct TaskDecoderTests {
         #expect(derived.version == 7 && derived.milliseconds == 1 << 40)
     }
 
-    @Test func invalidTasksSayWhy() throws {
+    @Test("an invalid task message from the broker is refused with a reason")
+    func invalidTasksSayWhy() throws {
         let bomb = "[" + String(repeating: " ", count: TaskDecoder.bytesMax) + "]"
         let hash = try #require(ContentHash(stored: Array(repeating: 0, count: 32)))
         let nested: [UInt8] = [0x81, 0xa1, 0x61] + Array(repeating: 0x91, count: 10_000)
@@ -112,7 +114,8 @@ struct TaskDecoderTests {
         }
     }
 
-    @Test func theLargestDeadLetterFitsTheBroker() {
+    @Test("the dead letter of a huge task with many failures still fits the broker's record size limit")
+    func theLargestDeadLetterFitsTheBroker() {
         var delivery = TaskDelivery(message(Array(repeating: 0xff, count: 2 << 20)), decoder)
         for _ in 0..<100 { delivery.fail(.decode, String(repeating: "😀", count: 5_000), atMs: 1) }
         let letter = delivery.deadLetter(id: Self.id, namespace: "shop", topic: "shop.task", nodeID: "n1")
@@ -121,7 +124,9 @@ struct TaskDecoderTests {
         #expect(decoder.decode(message(letter.message.envelope)).error.contains("over the limit"))
     }
 
-    @Test(arguments: TestSize.first(1, of: 1...4 as ClosedRange<UInt64>))
+    @Test(
+        "a corrupted task message gives a valid task or a readable dead letter",
+        arguments: TestSize.first(1, of: 1...4 as ClosedRange<UInt64>))
     func mutationsYieldATaskOrAReadableDeadLetter(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var (valid, invalid) = (0, 0)

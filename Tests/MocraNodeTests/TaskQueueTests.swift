@@ -52,7 +52,7 @@ struct TaskQueueTests {
         return try #require(try await node.ask("/runs").value(TestNode.Runs.self).runs.first).id
     }
 
-    @Test("a failed run is attempted again, dead-lettered, and resumed by a requeue")
+    @Test("a broker task's failed run is retried, then dead-lettered, and completes when requeued")
     func retries() async throws {
         let server = try await onThread { try NATSServer() }
         defer { withExtendedLifetime(server) {} }

@@ -4,7 +4,7 @@ import Testing
 
 @Suite struct TrustedProxiesTests {
     @Test(
-        "a forwarded scheme is accepted only from loopback and trusted proxies",
+        "the API trusts a forwarded scheme header only from loopback and configured proxies",
         arguments: [
             ("127.0.0.9", true), ("::1", true), ("::ffff:127.0.0.1", true), ("192.0.2.127", true),
             ("192.0.2.128", false), ("2001:db8::7", true), ("2001:db8::8", false), ("198.51.100.1", false),

@@ -46,7 +46,8 @@ struct BadInputTests {
         }
     }
 
-    @Test func arbitraryMessagesNeitherTrapNorCorruptTheDisk() throws {
+    @Test("random forged messages neither crash a Raft member nor corrupt its stored state")
+    func arbitraryMessagesNeitherTrapNorCorruptTheDisk() throws {
         let seeds = 30 * max(SimulationTests.seedCount / 400, 1)
         for seed in 0..<seeds {
             let group = try Group(learners: [4], seed: seed)
@@ -68,7 +69,8 @@ struct BadInputTests {
         }
     }
 
-    @Test func anAppendCannotReplaceCommittedEntries() throws {
+    @Test("a Raft follower ignores an append that would replace committed entries")
+    func anAppendCannotReplaceCommittedEntries() throws {
         let group = try Group()
         try group.propose([1])
         let (entries, term) = (group.disks[2]?.entries, group[2].term + 1)
@@ -82,6 +84,7 @@ struct BadInputTests {
     }
 
     @Test(
+        "a Raft member refuses to start from inconsistent stored state",
         arguments: [
             (HardState(term: 2), [(1, 1), (1, 3)], "entry 3 of term 1 follows 1 of term 1"),
             (HardState(term: 2), [(2, 1), (1, 2)], "entry 2 of term 1 follows 1 of term 2"),

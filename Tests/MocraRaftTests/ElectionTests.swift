@@ -2,7 +2,8 @@ import MocraRaft
 import Testing
 
 struct ElectionTests {
-    @Test func aSoleVoterLeadsAtOnce() throws {
+    @Test("the only voter of a Raft group becomes leader immediately")
+    func aSoleVoterLeadsAtOnce() throws {
         let group = try Group(voters: 1)
         try group.start(1, #require(group.disks[1]))
         try group.propose([])
@@ -10,7 +11,8 @@ struct ElectionTests {
         #expect(group[1].commitIndex == group[1].lastIndex)
     }
 
-    @Test func aNewLeaderCommitsWithinOneAndAHalfTimeouts() throws {
+    @Test("after a Raft leader fails, a new one can commit within 1.5 election timeouts")
+    func aNewLeaderCommitsWithinOneAndAHalfTimeouts() throws {
         for seed in 0..<30 as Range<UInt64> {
             let group = try Group(seed: seed)
             group.cores[1] = nil
@@ -20,7 +22,8 @@ struct ElectionTests {
         }
     }
 
-    @Test func anIsolatedFollowerDoesNotDisturbTheLeader() throws {
+    @Test("a Raft follower cut off from the leader does not force an election, thanks to pre-vote")
+    func anIsolatedFollowerDoesNotDisturbTheLeader() throws {
         let group = try Group()
         let term = group[1].term
         group.drops = { $0.from == 1 && $0.to == 3 }
@@ -31,7 +34,8 @@ struct ElectionTests {
         #expect(group.cores.values.allSatisfy { $0.term == term && $0.leader == 1 })
     }
 
-    @Test func aLeaderThatHearsNoQuorumStepsDown() throws {
+    @Test("a Raft leader that stops hearing from a quorum steps down")
+    func aLeaderThatHearsNoQuorumStepsDown() throws {
         let group = try Group()
         group.drops = { $0.to == 1 }
         group.advance(ms: 1_100)
@@ -41,7 +45,7 @@ struct ElectionTests {
         #expect(group.leader == 2 || group.leader == 3)
     }
 
-    @Test("a vote is sent only after it is synced, and survives a restart")
+    @Test("a Raft vote is sent only after it is synced to disk, and survives a restart")
     func aVoteLeavesOnlyOnceItIsDurableAndSurvivesARestart() throws {
         let group = try Group()
         let term = group[1].term + 1
@@ -59,7 +63,8 @@ struct ElectionTests {
         #expect(group[3].ready()?.messages.map(\.body) == [.voteResponse(granted: false)])
     }
 
-    @Test func aTransferWaitsForTheTargetToCatchUp() throws {
+    @Test("a Raft leadership transfer waits for the target's log to catch up")
+    func aTransferWaitsForTheTargetToCatchUp() throws {
         let group = try Group()
         group.isolate(3)
         try group.propose(1...3)
@@ -70,7 +75,8 @@ struct ElectionTests {
         #expect(group.leader == 3 && group.commands[3] == [[1], [2], [3]])
     }
 
-    @Test func aLeadershipTransferToAnUnreachableVoterIsAbandoned() throws {
+    @Test("a Raft leadership transfer to an unreachable voter is abandoned")
+    func aLeadershipTransferToAnUnreachableVoterIsAbandoned() throws {
         let group = try Group(learners: [4])
         group.isolate(3)
         #expect(throws: RaftError.notVoter(4)) { try group[1].transferLeadership(to: 4) }
@@ -82,7 +88,9 @@ struct ElectionTests {
         #expect(try group[1].transferLeadership(to: nil) == 2)
     }
 
-    @Test(arguments: [(-1, 0, false), (5, -1, false), (0, 0, true), (-1, 1, true)])
+    @Test(
+        "a Raft member votes only for a candidate whose log is at least as up to date as its own",
+        arguments: [(-1, 0, false), (5, -1, false), (0, 0, true), (-1, 1, true)])
     func aCandidateNeedsAnUpToDateLog(indexOffset: Int, termOffset: Int, granted: Bool) throws {
         let group = try Group()
         let term = group[3].term

@@ -2,7 +2,8 @@ import MocraRaft
 import Testing
 
 struct MembershipTests {
-    @Test func aLearnerIsPromotedOnlyAfterCatchingUp() throws {
+    @Test("a Raft learner is promoted to voter only after it catches up")
+    func aLearnerIsPromotedOnlyAfterCatchingUp() throws {
         let group = try Group(voters: 1)
         try group[1].proposeChange(.add(2))
         #expect(throws: RaftError.changeInProgress) { try group[1].proposeChange(.add(3)) }
@@ -15,7 +16,8 @@ struct MembershipTests {
         #expect(group[2].appliedIndex == index && group[2].membership == Membership(voters: [1, 2]))
     }
 
-    @Test func learnersNeitherCommitNorCampaign() throws {
+    @Test("Raft learners neither count towards a commit quorum nor start elections")
+    func learnersNeitherCommitNorCampaign() throws {
         let group = try Group(learners: [4, 5])
         group.isolate(2, 3)
         try group.propose([1])
@@ -23,7 +25,7 @@ struct MembershipTests {
         #expect(group.commands.isEmpty && group.leader == nil && group[4].role == .follower)
     }
 
-    @Test("a new leader changes no membership until it has committed an entry")
+    @Test("a new Raft leader refuses membership changes until it has committed an entry")
     func aNewLeaderChangesNothingUntilItHasCommitted() throws {
         let group = try Group()
         try group[1].transferLeadership(to: 2)
@@ -32,7 +34,9 @@ struct MembershipTests {
         #expect(throws: RaftError.changeInProgress) { try group[2].proposeChange(.remove(3)) }
     }
 
-    @Test(arguments: [2, 3] as [MemberID])
+    @Test(
+        "a Raft leader that removes itself hands over without waiting for an election timeout",
+        arguments: [2, 3] as [MemberID])
     func aRemovedLeaderHandsOverWithoutATimeout(voters: MemberID) throws {
         let group = try Group(voters: voters)
         let index = try group[1].proposeChange(.remove(1))
@@ -42,7 +46,8 @@ struct MembershipTests {
         #expect(group.commands[2] == [[1]])
     }
 
-    @Test func aFollowerLearnsOfItsRemovalBeforeTheLeaderStopsTrackingIt() throws {
+    @Test("a Raft follower learns of its removal before the leader stops replicating to it")
+    func aFollowerLearnsOfItsRemovalBeforeTheLeaderStopsTrackingIt() throws {
         let group = try Group()
         let index = try group[1].proposeChange(.remove(3))
         group.advance(ms: 1_200)
@@ -51,7 +56,7 @@ struct MembershipTests {
         #expect(group[3].role == .follower && group.leader == 1)
     }
 
-    @Test("a removed leader still campaigns if no other member has its removal")
+    @Test("a Raft leader that removed itself still stands for election if only it has that log entry")
     func aRemovedLeaderCampaignsWhileItAloneHasTheChange() throws {
         let group = try Group(voters: 2)
         group.isolate(1)
@@ -62,7 +67,7 @@ struct MembershipTests {
         #expect(group.leader == 2 && group[2].membership == Membership(voters: [2]))
     }
 
-    @Test("a membership change is undone when its log entry is overwritten")
+    @Test("a Raft membership change is undone when its log entry is overwritten")
     func anOverwrittenChangeIsUndone() throws {
         let group = try Group()
         group.isolate(1)
@@ -74,7 +79,7 @@ struct MembershipTests {
         #expect(group[1].membership == Membership(voters: [1, 2, 3]))
     }
 
-    @Test("impossible membership changes are refused")
+    @Test("Raft refuses a membership change that would lose quorum or names an invalid member")
     func impossibleChangesAreRefused() throws {
         let group = try Group()
         group.isolate(3)

@@ -2,7 +2,9 @@ import MocraRaft
 import Testing
 
 struct ReadIndexTests {
-    @Test(arguments: [1, 2, 4] as [MemberID])
+    @Test(
+        "concurrent Raft reads share one quorum check, and write nothing to disk",
+        arguments: [1, 2, 4] as [MemberID])
     func concurrentReadsShareOneRoundAndWriteNothing(id: MemberID) throws {
         let group = try Group(learners: [4])
         let disks = group.disks
@@ -12,7 +14,8 @@ struct ReadIndexTests {
         #expect(group.sent.count == (id == 1 ? 4 : 6) && group.disks == disks)
     }
 
-    @Test func aDeposedLeaderServesAReadOnlyAfterCatchingUp() throws {
+    @Test("a deposed Raft leader serves a read only after it catches up")
+    func aDeposedLeaderServesAReadOnlyAfterCatchingUp() throws {
         let group = try Group()
         group.isolate(1)
         let ticket = group[1].requestRead()
@@ -27,7 +30,7 @@ struct ReadIndexTests {
         #expect(group.readable[1] == ticket && group.commands[1] == [[1]])
     }
 
-    @Test("a response from before a restart does not confirm a new read")
+    @Test("a Raft member ignores a read-index response from before its restart")
     func aResponseFromBeforeARestartConfirmsNothing() throws {
         let group = try Group()
         _ = group[2].requestRead()

@@ -2,7 +2,8 @@ import MocraRaft
 import Testing
 
 struct ReplicationTests {
-    @Test func forwardedProposalsShareAMessageAndApplyWithoutAHeartbeat() throws {
+    @Test("proposals that a Raft member forwards share one message, and apply before the next heartbeat")
+    func forwardedProposalsShareAMessageAndApplyWithoutAHeartbeat() throws {
         let group = try Group(learners: [4])
         try group.propose(1...3, on: 4)
         #expect(group.sent.first?.body == .propose(commands: [[1], [2], [3]]))
@@ -10,7 +11,8 @@ struct ReplicationTests {
         for id in group.cores.keys { #expect(group.commands[id] == [[1], [2], [3]]) }
     }
 
-    @Test func aLeaderReplicatesAnEntryAtOnceButJoinsItsQuorumOnlyAfterPersistingIt() throws {
+    @Test("a Raft leader replicates an entry at once, but counts its own copy only after persisting it")
+    func aLeaderReplicatesAnEntryAtOnceButJoinsItsQuorumOnlyAfterPersistingIt() throws {
         let group = try Group()
         group.isolate(3)
         try group[1].propose([1])
@@ -25,7 +27,9 @@ struct ReplicationTests {
         #expect(group.commands[1] == [[1]])
     }
 
-    @Test(arguments: [(3, 1 << 20, 3), (64, 50, 2)])
+    @Test(
+        "a Raft leader limits the count and size of unacknowledged appends to a follower",
+        arguments: [(3, 1 << 20, 3), (64, 50, 2)])
     func unacknowledgedAppendsAreBounded(messagesMax: Int, bytesMax: Int, expected: Int) throws {
         let group = try Group { ($0.inFlightMessagesMax, $0.inFlightBytesMax) = (messagesMax, bytesMax) }
         group.isolate(3)
@@ -37,7 +41,8 @@ struct ReplicationTests {
         #expect(group.commands[3]?.count == 10)
     }
 
-    @Test func messagesAndUncommittedEntriesAreBounded() throws {
+    @Test("a Raft leader limits the size of each message and of its uncommitted entries")
+    func messagesAndUncommittedEntriesAreBounded() throws {
         let group = try Group { ($0.messageBytesMax, $0.uncommittedBytesMax) = (50, 125) }
         group.isolate(1)
         try group.propose(1...5)
@@ -45,7 +50,8 @@ struct ReplicationTests {
         #expect(throws: RaftError.overloaded) { try group[1].propose([6]) }
     }
 
-    @Test func aLongConflictingSuffixIsReplacedAfterOneRejection() throws {
+    @Test("a Raft follower's long run of conflicting entries is replaced after a single rejection")
+    func aLongConflictingSuffixIsReplacedAfterOneRejection() throws {
         let group = try Group()
         group.isolate(1)
         try group.propose(1...100)
@@ -60,7 +66,8 @@ struct ReplicationTests {
     }
 
     /// Figure 8 of the Raft paper.
-    @Test func anEarlierTermsEntryCommitsOnlyWithOneOfThisTerm() throws {
+    @Test("a Raft entry from an earlier term commits only along with one from the current term")
+    func anEarlierTermsEntryCommitsOnlyWithOneOfThisTerm() throws {
         let group = try Group { $0.messageBytesMax = 1 }
         group.drops = { $0.isAppend }
         try group.propose([1])
@@ -75,7 +82,9 @@ struct ReplicationTests {
         #expect(group.commands[2] == [[1]])
     }
 
-    @Test(arguments: [(0, 1), (5, 0)])
+    @Test(
+        "a Raft follower gets a snapshot only if the entries that it needs were compacted away",
+        arguments: [(0, 1), (5, 0)])
     func aFollowerGetsASnapshotOnlyIfItsEntriesAreGone(kept: Int, snapshots: Int) throws {
         let group = try Group()
         group.isolate(3)
@@ -90,7 +99,8 @@ struct ReplicationTests {
         #expect(group[3].appliedIndex == group[1].lastIndex && group.commands[3]?.count == kept + 1)
     }
 
-    @Test func aSnapshotIsSentAgainOnceItsTransferIsReportedAsFailed() throws {
+    @Test("a Raft leader resends a snapshot once its transfer is reported as failed")
+    func aSnapshotIsSentAgainOnceItsTransferIsReportedAsFailed() throws {
         let group = try Group(voters: 1)
         try group[1].proposeChange(.add(2))
         group.settle()
@@ -105,14 +115,16 @@ struct ReplicationTests {
         #expect(group.disks[2]?.snapshot == group[1].snapshot && group[2].membership == group[1].membership)
     }
 
-    @Test func anIdleGroupStoresItsCommitIndex() throws {
+    @Test("every member of an idle Raft group persists its commit index")
+    func anIdleGroupStoresItsCommitIndex() throws {
         let group = try Group()
         try group.propose([1])
         group.advance(ms: 200)
         #expect(group.disks.values.allSatisfy { $0.hardState.commit == group[1].lastIndex })
     }
 
-    @Test func aLateSnapshotKeepsTheAcknowledgedEntriesAfterIt() throws {
+    @Test("a Raft follower that gets a delayed snapshot keeps the acknowledged entries that follow it")
+    func aLateSnapshotKeepsTheAcknowledgedEntriesAfterIt() throws {
         let group = try Group()
         group.drops = { $0.to == 1 }
         try group.propose(1...3)

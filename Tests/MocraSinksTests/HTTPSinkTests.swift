@@ -55,7 +55,7 @@ private func quick() -> ItemSenderOptions {
 
 @Suite("HTTP sink", .timeLimit(.minutes(5)))
 struct HTTPSinkTests {
-    /// Half of the requests fail: before, while and after the server has read them.
+    /// Half of the requests fail, either before, while or after the server reads them.
     @Test(
         "the webhook sink delivers every item when half of its requests fail",
         arguments: 0..<4 as Range<UInt64>)
@@ -91,7 +91,7 @@ struct HTTPSinkTests {
     }
 
     /// The server refuses large batches, and always refuses one item.
-    @Test("items that a webhook refuses are set aside, and do not block the others")
+    @Test("items that a webhook refuses are saved to a file, and do not block the others")
     func itemsThatNobodyTakesHoldUpNoOther() async throws {
         let origin = try ScriptedOrigin { request in
             let lines = String(decoding: request.body, as: UTF8.self).split(separator: "\n")
@@ -206,7 +206,7 @@ struct HTTPSinkTests {
     }
 
     /// The sink reports the outage through its callback.
-    @Test("an unreachable webhook is reported and blocks writers, but not close()")
+    @Test("an unreachable webhook is reported and applies backpressure, but close() still times out")
     func aServerThatIsDown() async throws {
         let port = try FreePort.next(address: "127.0.0.1")
         let troubles = Locked<[String?]>([])

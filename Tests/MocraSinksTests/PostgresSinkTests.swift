@@ -72,7 +72,7 @@ struct PostgresSinkTests {
     }
 
     /// A lone surrogate and a number too large for Postgres, next to a valid item.
-    @Test("values that jsonb refuses are repaired or stored as text")
+    @Test("the Postgres sink repairs JSON values that jsonb refuses, or stores them as text")
     func valuesWithoutAPlace() async throws {
         struct Raw: JSONRepresentable {
             var json: String

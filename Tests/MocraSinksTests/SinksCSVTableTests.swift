@@ -40,7 +40,7 @@ struct SinksCSVTableTests {
         #expect(try table(.ofFirstItems, "{}") == #"_other|""|"#)
     }
 
-    @Test func `columns are those of the first hundred items`() throws {
+    @Test func `CSV output takes its columns from the fields of the first hundred items`() throws {
         var table = CSVTable(.ofFirstItems)
         for number in 0..<99 { #expect(try table.rows(Array("{\"f\(number % 3)\":1}\n".utf8)) == []) }
         #expect(table.header == nil)

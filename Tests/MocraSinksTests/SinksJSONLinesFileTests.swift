@@ -64,7 +64,7 @@ import Testing
         #expect(try contents(path) == String(decoding: lines(0..<100), as: UTF8.self))
     }
 
-    @Test("on a full disk, a flush and all later calls throw diskFull")
+    @Test("on a full disk, a JSON Lines file's flush and all later calls throw diskFull")
     func fullDisk() throws {
         let file = try JSONLinesFile(path: "/dev/full")
         try file.write(lines(0..<10))
@@ -73,7 +73,8 @@ import Testing
         #expect(throws: SinkError.diskFull(path: "/dev/full")) { try file.close() }
     }
 
-    @Test func lastLinesOnAFullDiskAreReportedByClose() throws {
+    @Test("closing a JSON Lines file throws if its buffered lines do not fit on the disk")
+    func lastLinesOnAFullDiskAreReportedByClose() throws {
         let file = try JSONLinesFile(path: "/dev/full")
         try file.write(lines(0..<10))
         #expect(throws: SinkError.diskFull(path: "/dev/full")) { try file.close() }
@@ -95,7 +96,7 @@ import Testing
         let (reader, path, directory) = try pipe()
         let file = try JSONLinesFile(path: path, bufferBytes: 1_000, stallTimeoutMs: stallTimeoutMs)
         makeNonBlocking(path)
-        // A reader that takes little at a time keeps the pipe full nearly always.
+        // The reader takes small blocks, so the pipe is nearly always full.
         async let received = onThread { Self.readToEnd(reader, blockBytes: 777) }
         let written = try await onThread {
             let result = Result {
@@ -103,7 +104,7 @@ import Testing
                     try file.write(lines(start..<start + 100))
                 }
             }
-            // Closed also after a failure, or the reader would never come to an end.
+            // The file is closed even after a failure, or the reader would never reach EOF.
             return result.flatMap { Result { try file.close() } }.mapError { error in
                 _ = Result { try file.close() }
                 return error
@@ -160,8 +161,8 @@ import Testing
 
     @Test("a partly written line is removed when the disk fills up")
     func cutsAPartOfALineFromAFullFile() throws {
-        // A limit on the size of files stands for a full disk: the write stops in the middle of a line, and
-        // the next one fails. The limit holds for the whole process for that moment, so it is a large one.
+        // A file size limit simulates a full disk: one write stops in the middle of a line, and the next
+        // fails. The limit applies to the whole process, so it is large enough not to affect other tests.
         let directory = try TemporaryDirectory()
         let path = directory.file("items.jsonl")
         let limitBytes = (32 << 20) + 3

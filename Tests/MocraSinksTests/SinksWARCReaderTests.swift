@@ -43,7 +43,7 @@ struct SinksWARCReaderTests {
         }
     }
 
-    /// Members of all sizes over several ranges, some with gzip files inside, and some damaged.
+    /// The file has gzip members of varied sizes. Some contain gzip files, and some are damaged.
     @Test(arguments: TestSize.first(2, of: 1...20 as ClosedRange<UInt64>))
     func `a WARC file reads the same with and without read-ahead`(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
@@ -77,7 +77,7 @@ struct SinksWARCReaderTests {
         #expect(found > offsets.count / 2)
     }
 
-    @Test func `skimming a WARC file skips only large, separately gzipped response bodies`() throws {
+    @Test func `the WARC reader's skim mode skips only large, separately gzipped response bodies`() throws {
         func bytes(_ kind: WARCRecord.Kind, _ size: Int) -> [UInt8] {
             WARCRecord(kind, id: ids.next(), date: .now(), block: Array(repeating: 65, count: size)).bytes
         }

@@ -9,7 +9,7 @@ struct UncommittedTailTests {
     private static let lines = (0..<4).map { Array("{\"n\":\($0),\"text\":\"a,\\n\($0)\"}\n".utf8) }
 
     @Test(
-        "an output's uncommitted tail is accepted only if the run itself wrote it",
+        "a resume accepts data after an output file's last commit only if the run itself wrote it",
         arguments: ["a.jsonl", "a.json", "a.csv", "a.jsonl.gz", "a.csv.zst"], [0, 2])
     func everyCut(name: String, committed: Int) throws {
         let directory = try TemporaryDirectory()

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Sinks: index keys")
 struct WARCIndexKeyTests {
-    @Test func `keys match those of pywb`() {
+    @Test func `the URL keys of the CDXJ index match those that pywb computes`() {
         let (id, token) = ("0123456789abcdefabcdef0123456789", "abcdefghijklmnopqrstuvwx")
         let rows: [(String, String)] = [
             ("/p?PHPSESSID=\(id)", "/p"),

@@ -16,7 +16,9 @@ import Testing
     }
 
     /// The sizes give log records that share a block, and ones that span several.
-    @Test("a truncated write-ahead log keeps every batch before the cut", arguments: [10, 900, 40_000])
+    @Test(
+        "a store whose write-ahead log is truncated keeps every batch before the cut",
+        arguments: [10, 900, 40_000])
     func aLogThatWasCutKeepsWhatLiesBefore(valueBytes: Int) async throws {
         try await onThread {
             let place = try StorePlace()
@@ -124,7 +126,9 @@ import Testing
     }
 
     /// RocksDB itself can mistake a damaged length or type for the end of the log.
-    @Test("a flipped bit in a log record's header is an error, not the end of the log", arguments: [4, 5, 6])
+    @Test(
+        "a flipped bit in a write-ahead log record's header is an error, not taken for the log's end",
+        arguments: [4, 5, 6])
     func aFlippedHeaderIsNoEnd(byte: Int) async throws {
         try await onThread {
             let (place, _) = try StorePlace.filled()
@@ -157,7 +161,8 @@ import Testing
     }
 
     /// An older log is still needed while it holds rows that have not been flushed.
-    @Test func aMissingOrShortenedLogInTheMiddleIsAnError() async throws {
+    @Test("a store fails to open if one of its older write-ahead logs is missing or truncated")
+    func aMissingOrShortenedLogInTheMiddleIsAnError() async throws {
         try await onThread {
             let place = try StorePlace()
             var options = StoreOptions()

@@ -5,7 +5,7 @@ import TestSupport
 import Testing
 
 @Suite struct StoreDiskGuardTests {
-    @Test("intake pauses below the disk reserve, and resumes only with a margin above it")
+    @Test("the disk space monitor pauses below the free-space reserve, and resumes with a margin above it")
     func pausesBelowTheReserveAndResumesWellAbove() {
         var machine = DiskGuardMachine(reserveBytes: 800)
         let steps: [(UInt64, DiskGuardMachine.Action?)] = [
@@ -19,7 +19,9 @@ import Testing
         #expect(!machine.isPaused)
     }
 
-    @Test("the disk guard works with a zero, tiny or maximal reserve", arguments: [0, 1, UInt64.max])
+    @Test(
+        "the disk space monitor works with a zero, tiny or maximal free-space reserve",
+        arguments: [0, 1, UInt64.max])
     func takesAnyReserve(reserve: UInt64) {
         var machine = DiskGuardMachine(reserveBytes: reserve)
         #expect(machine.resumeBytes >= reserve)
@@ -30,7 +32,7 @@ import Testing
 
     /// Each action must also match its threshold.
     @Test(
-        "with random free space, the disk guard alternates pause and resume",
+        "with random free space, the disk space monitor alternates pause and resume at its thresholds",
         arguments: [1, 2, 3] as [UInt64])
     func actionsAlternate(seed: UInt64) {
         var random = SeededRandom(seed: seed)
@@ -47,7 +49,7 @@ import Testing
         }
     }
 
-    @Test("the disk guard measures once per interval, and reports only changes")
+    @Test("the disk space monitor measures once per interval, and reports only changes")
     func looksOnceAnIntervalAndTellsOfChanges() {
         let free = Locked<UInt64?>(5_000)
         let looks = Locked(0)

@@ -101,7 +101,7 @@ extension Store {
         }
     }
 
-    @Test("a scan does not see writes made while it runs")
+    @Test("a store scan does not see writes made while it runs")
     func aScanSeesTheTableAsItWas() throws {
         let place = try StorePlace()
         for store in [try place.open(), MemoryStore()] as [any Store] {
@@ -119,7 +119,7 @@ extension Store {
         }
     }
 
-    @Test("an error from a scan's callback stops the scan and is rethrown")
+    @Test("an error from a store scan's callback stops the scan and is rethrown")
     func anErrorOfAVisitorEndsTheScan() throws {
         let store = try StorePlace().open()
         for number in 0..<10 { try store.put(.queue, [UInt8](number: number), [1]) }

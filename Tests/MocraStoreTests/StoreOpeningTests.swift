@@ -139,7 +139,7 @@ import Testing
         #expect(try place.files().map { try place.bytes($0) } == before, "a refused directory was changed")
     }
 
-    @Test("a store whose format row has the wrong size is corrupt")
+    @Test("a store whose format version record has the wrong size is reported as corrupt")
     func refusesAFormatThatIsNone() throws {
         let place = try StorePlace()
         let store = try place.open()
@@ -150,7 +150,7 @@ import Testing
                 == .corrupt(path: place.path, reason: "the format version row has an invalid size, 2 bytes"))
     }
 
-    @Test("a store with rows but no format row is corrupt")
+    @Test("a store with data but no format version record is reported as corrupt")
     func refusesRowsWithoutAFormat() throws {
         let place = try StorePlace()
         let store = try place.open()
@@ -184,7 +184,7 @@ import Testing
         #expect(try early.open().rows(.dead).count == 1)
     }
 
-    @Test("a store without its CURRENT file is corrupt")
+    @Test("a store without RocksDB's CURRENT file is reported as corrupt")
     func refusesAStoreWithoutItsBeginning() throws {
         let place = try StorePlace()
         try place.open().put(.dead, [1], [1])

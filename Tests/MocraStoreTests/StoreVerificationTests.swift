@@ -36,7 +36,7 @@ import Testing
         try store.put(.dead, [2], [2])
     }
 
-    @Test("verification reports the table and key of an invalid row")
+    @Test("store verification reports the table and key of an invalid row")
     func namesRowsThatDoNotDecode() throws {
         let place = try StorePlace()
         let store = try place.open()
@@ -53,7 +53,7 @@ import Testing
         #expect(report.tables[.dead]?.rows == 5)
     }
 
-    @Test("verification counts all errors but lists only a limited number")
+    @Test("store verification counts all errors but lists only a limited number")
     func listsABoundedNumberOfFaults() throws {
         let place = try StorePlace()
         let store = try place.open()
@@ -66,7 +66,8 @@ import Testing
     }
 
     /// The table files hold both rows and range deletions, as the outbox's do.
-    @Test func verificationFindsADamagedTableFileThatHasRangeDeletions() async throws {
+    @Test("store verification finds damage in an SST file that holds range deletions")
+    func verificationFindsADamagedTableFileThatHasRangeDeletions() async throws {
         try await onThread {
             let place = try StorePlace()
             let store = try place.open()
@@ -89,7 +90,8 @@ import Testing
         }
     }
 
-    @Test func findsAFlippedBitInATableFile() async throws {
+    @Test("store verification finds a flipped bit in an SST file, unless no row is affected")
+    func findsAFlippedBitInATableFile() async throws {
         try await onThread {
             let (place, rows) = try StorePlace.filled()
             var random = SeededRandom(seed: 5)
@@ -120,7 +122,8 @@ import Testing
         }
     }
 
-    @Test func findsEveryFlippedBitInTheLog() async throws {
+    @Test("store verification finds any flipped bit in the write-ahead log")
+    func findsEveryFlippedBitInTheLog() async throws {
         try await onThread {
             let (place, _) = try StorePlace.filled()
             let log = try #require(try place.files(suffix: ".log").last)
@@ -140,7 +143,8 @@ import Testing
         }
     }
 
-    @Test func findsAMissingTableFile() throws {
+    @Test("store verification reports a missing SST file")
+    func findsAMissingTableFile() throws {
         let (place, _) = try StorePlace.filled()
         let files = try place.files(suffix: ".sst")
         #expect(!files.isEmpty)
@@ -155,7 +159,8 @@ import Testing
         }
     }
 
-    @Test("verification reports a missing CURRENT or MANIFEST file", arguments: ["CURRENT", "MANIFEST-"])
+    @Test(
+        "store verification reports a missing CURRENT or MANIFEST file", arguments: ["CURRENT", "MANIFEST-"])
     func findsAMissingBeginning(kind: String) throws {
         let (place, _) = try StorePlace.filled()
         for name in try place.files() where name.hasPrefix(kind) {
@@ -165,7 +170,7 @@ import Testing
         #expect(!report.isWhole && report.tables.isEmpty)
     }
 
-    @Test("verification throws for a missing store or an unknown format")
+    @Test("store verification throws for a missing store or an unknown format")
     func refusesWhatIsNoStore() throws {
         let place = try StorePlace()
         #expect(throws: StoreError.self) { try StoreVerification().verify(place.path) }

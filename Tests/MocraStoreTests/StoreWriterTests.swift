@@ -39,7 +39,7 @@ private final class GatedStore: StoreWrapper {
         { (batch: inout StoreBatch) throws(StoreError) in batch.put(.queue, [UInt8](number: number), [1]) }
     }
 
-    @Test("submissions that arrive during a write are committed together, in order")
+    @Test("changes submitted while the store is writing are committed together, in order")
     func gathersWhileABatchIsWritten() async throws {
         let store = GatedStore()
         let writer = StoreWriter(store, syncMode: .fsync)
@@ -64,7 +64,7 @@ private final class GatedStore: StoreWrapper {
     }
 
     @Test(
-        "the writer syncs each write in fsync mode, and otherwise when it stops",
+        "the store writer syncs each write in fsync mode, and otherwise only when it stops",
         arguments: StoreSyncMode.allCases)
     func syncsAsItIsTold(mode: StoreSyncMode) async throws {
         let store = GatedStore()
@@ -92,7 +92,7 @@ private final class GatedStore: StoreWrapper {
         await writer.stop()
     }
 
-    @Test("a submission that throws is rolled back without affecting its batch")
+    @Test("a store change that throws is rolled back without affecting the rest of its write batch")
     func aFailingPartIsTakenBackAlone() async throws {
         let store = GatedStore()
         let writer = StoreWriter(store, syncMode: .fsync)
@@ -142,7 +142,7 @@ private final class GatedStore: StoreWrapper {
         #expect(writer.statistics.failures == 4 && writer.statistics.writes == 1)
     }
 
-    @Test("a job on the writer's thread sees all earlier submissions")
+    @Test("a job on the store writer's thread sees all changes submitted before it")
     func performsAfterWhatWasSubmittedBefore() async throws {
         let store = GatedStore()
         let writer = StoreWriter(store, syncMode: .fsync)
@@ -158,7 +158,8 @@ private final class GatedStore: StoreWrapper {
         #expect(store.batches.reduce(0, +) == 20)
     }
 
-    @Test func aSubmissionWithoutChangesWritesNothing() async throws {
+    @Test("an empty commit writes nothing to the store")
+    func aSubmissionWithoutChangesWritesNothing() async throws {
         let store = GatedStore()
         let writer = StoreWriter(store, syncMode: .fsync)
         try await writer.commit { (_: inout StoreBatch) throws(StoreError) in }
@@ -190,7 +191,8 @@ private final class GatedStore: StoreWrapper {
     }
 
     /// Sixteen tasks write to a real store, and a fifth of their commits throw halfway.
-    @Test("concurrent commits are atomic, and readable once acknowledged", arguments: [1, 2] as [UInt64])
+    @Test(
+        "concurrent store commits are atomic, and readable once acknowledged", arguments: [1, 2] as [UInt64])
     func manySubmitters(seed: UInt64) async throws {
         let place = try StorePlace()
         let store = try place.open()

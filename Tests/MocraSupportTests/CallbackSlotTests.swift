@@ -4,7 +4,7 @@ import Testing
 @testable import MocraSupport
 
 struct CallbackSlotTests {
-    @Test("repeated calls through a callback slot do not deepen the stack")
+    @Test("reading a stored callback many times does not wrap it in ever more stack frames")
     func aCallNeedsNoMoreStackThanTheFirst() {
         let slot = CallbackSlot<@Sendable () -> Int>()
         #expect(slot.callback == nil)

@@ -61,7 +61,7 @@ import Testing
         }
     }
 
-    @Test("the engine's core mentions URL lists on only a few lines")
+    @Test("the engine's core source files mention the URL-list feature on only a few lines")
     func listsStayOutOfTheCore() throws {
         let lines = try Repository.paths().filter { $0.hasPrefix(Self.root) }.flatMap {
             Self.listLines(SourceText(path: $0, text: try Repository.text($0)))
@@ -71,7 +71,7 @@ import Testing
         #expect(Self.listLines(planted).count == 1)
     }
 
-    @Test("the core files that process a page refer to no optional feature")
+    @Test("the source files that process every page refer to no optional feature")
     func featuresStayOutOfThePagePath() throws {
         let paths = try Repository.paths().filter { $0.hasPrefix(Self.root) }
         for file in Self.core { #expect(paths.contains(Self.root + file + ".swift")) }

@@ -32,7 +32,7 @@ struct Planted: Sendable, CustomTestStringConvertible {
     }
 
     @Test(
-        "an import from a higher layer is reported",
+        "the source lint reports an import from a higher layer",
         arguments: [
             Planted(engine, "import CMocraIO", "arrow"),
             Planted(engine, "internal import NIOCore", "arrow"),
@@ -83,7 +83,7 @@ struct Planted: Sendable, CustomTestStringConvertible {
     }
 
     @Test(
-        "a system header included outside its designated files is reported",
+        "the source lint reports a system header included outside its designated files",
         arguments: [
             Planted("Sources/CMocraIO/pool.c", "#include <liburing.h>", "arrow"),
             Planted("Sources/CMocraIO/pool.c", "int a = io_uring_submit(ring);", "arrow"),
@@ -105,7 +105,7 @@ struct Planted: Sendable, CustomTestStringConvertible {
     }
 
     @Test(
-        "long lines, long files, tabs and trailing spaces are reported",
+        "the source lint reports long lines, long files, tabs and trailing spaces",
         arguments: [
             Planted(engine, "// " + String(repeating: "x", count: 108), "columns"),
             Planted(engine, "// " + String(repeating: "ä", count: 107)),
@@ -165,11 +165,12 @@ struct Planted: Sendable, CustomTestStringConvertible {
         Planted(open, "enum Own {\n    case a, b\n}"),
         Planted(open, "/// A.\npublic enum A {\n    case hash\n}", "documentation"),
     ])
-    func whatOthersEmbedIsDocumented(_ planted: Planted) {
+    func theSourceLintReportsAnUndocumentedPublicDeclaration(_ planted: Planted) {
         #expect(rules(planted) == planted.rules)
     }
 
-    @Test func filesEndWithANewline() {
+    @Test("the source lint reports a file that does not end with a newline")
+    func filesEndWithANewline() {
         #expect(Tidy.check(path: Self.engine, text: "let a = 1").map(\.rule) == ["file end"])
         #expect(Tidy.check(path: Self.engine, text: "").map(\.rule) == ["file end"])
     }
@@ -179,7 +180,7 @@ struct Planted: Sendable, CustomTestStringConvertible {
     }
 
     @Test(
-        "a function longer than 70 lines is reported",
+        "the source lint reports a function longer than 70 lines",
         arguments: [
             Planted(engine, "func f() {\n" + body(69) + "}", "function length"),
             Planted(engine, "func f() {\n" + body(68) + "}"),
@@ -201,7 +202,7 @@ struct Planted: Sendable, CustomTestStringConvertible {
     }
 
     @Test(
-        "a state machine that uses a clock, I/O or randomness is reported",
+        "the source lint reports a state machine that uses a clock, I/O or randomness",
         arguments: [
             Planted(machine, "import Glibc", "machine"),
             Planted(machine, "let now = ContinuousClock.now", "machine"),
@@ -228,7 +229,7 @@ struct Planted: Sendable, CustomTestStringConvertible {
     }
 
     @Test(
-        "unfinished-work marks, locked closures and machine paths are reported",
+        "the source lint reports to-do marks, closures in a Mutex, sleeps in tests and local paths",
         arguments: [
             Planted(engine, "// TO" + "DO: finish", "unfinished"),
             Planted(engine, "/* a\n FIX" + "ME */", "unfinished"),
@@ -252,7 +253,7 @@ struct Planted: Sendable, CustomTestStringConvertible {
     }
 
     @Test(
-        "an unchecked Sendable conformance is reported unless a comment names its guard",
+        "the source lint reports @unchecked Sendable unless a comment says what protects the type",
         arguments: [
             Planted(engine, "final class A: @unchecked Sendable {}", "unchecked Sendable"),
             Planted(engine, "// Fast.\nfinal class A: @unchecked Sendable {}", "unchecked Sendable"),
@@ -267,7 +268,7 @@ struct Planted: Sendable, CustomTestStringConvertible {
     }
 
     @Test(
-        "a C header without the right include guard is reported",
+        "the source lint reports a C header without the right include guard",
         arguments: [
             Planted("Sources/CMocraIO/a.h", "int a;", "include guard"),
             Planted("Sources/CMocraIO/b.h", header + "#endif", "include guard"),
@@ -279,7 +280,7 @@ struct Planted: Sendable, CustomTestStringConvertible {
     }
 
     @Test(
-        "an invalid row of the C error table is reported",
+        "the source lint reports an invalid row of the C error table",
         arguments: [
             Planted("mocra_error.h", "    X(1, A, \"dns\", true, \"a\") \\"),
             Planted("mocra_error.h", "    X(1, A, \"weather\", true, \"a\") \\", "error table"),

@@ -2,7 +2,7 @@
 import Testing
 
 @Suite struct RepositoryTests {
-    @Test("the repository listing includes manifests, sources and tests")
+    @Test("the source lint's list of files includes manifests, sources and tests")
     func findsItsOwnFiles() throws {
         let paths = try Repository.paths()
         #expect(paths.contains("Package.swift"))
@@ -11,7 +11,8 @@ import Testing
         #expect(paths.contains("Sources/CMocraIO/include/mocra_error.h"))
     }
 
-    @Test func engineFoldersDependDownwards() throws {
+    @Test("no folder of the engine's sources refers to a type from a higher layer")
+    func engineFoldersDependDownwards() throws {
         let paths = try Repository.paths().filter { $0.hasPrefix(FolderOrder.root) }
         for violation in FolderOrder.check(
             try paths.map { SourceText(path: $0, text: try Repository.text($0)) })
@@ -30,7 +31,7 @@ import Testing
         #expect(FolderOrder.check([high], exceptions: ["Low: High"]).count == 1)
     }
 
-    @Test("every file in the repository passes the tidy checks")
+    @Test("every file in the repository passes the source lint")
     func isTidy() throws {
         var violations: [Violation] = []
         for path in try Repository.paths() {

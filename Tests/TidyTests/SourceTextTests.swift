@@ -6,7 +6,7 @@ import Testing
         SourceText(path: path, text: text)
     }
 
-    @Test("splitting source into code, comments and literals keeps lines and columns")
+    @Test("the source lint splits a file into code, comments and literals, keeping lines and columns")
     func keepsLinesAndColumns() {
         let source = cut("let a = \"b\" // c\nlet d = 1\n")
         #expect(source.code == ["let a =         ", "let d = 1"])
@@ -16,7 +16,7 @@ import Testing
     }
 
     @Test(
-        "escaped, raw, interpolated and multiline strings are separated from code",
+        "the source lint separates escaped, raw, interpolated and multiline strings from code",
         arguments: [
             ("\"a // b\"", "\"a // b\"", ""),
             ("\"a \\\" b\" + c", "\"a \\\" b\"", "+ c"),
@@ -30,21 +30,23 @@ import Testing
         #expect(source.code.joined().trimmed == code)
     }
 
-    @Test func blockCommentsNestInSwiftOnly() {
+    @Test("the source lint treats block comments as nesting in Swift, but not in C")
+    func blockCommentsNestInSwiftOnly() {
         #expect(cut("/* a /* b */ c */ d").code.joined().trimmed == "d")
         #expect(cut("/* a /* b */ c", "a.c").code.joined().trimmed == "c")
     }
 
-    @Test func charactersAreLiteralsInC() {
+    @Test("the source lint treats a C character constant as a literal, even if it holds a quote")
+    func charactersAreLiteralsInC() {
         #expect(cut("a = '\"'; b = '\\''; // c", "a.c").code.joined().trimmed == "a =    ; b =     ;")
     }
 
-    @Test("an unterminated string literal ends at the end of its line")
+    @Test("the source lint ends an unterminated string literal at the end of its line")
     func anOpenStringEndsWithItsLine() {
         #expect(cut("let a = \"b\nlet c = 1").code[1] == "let c = 1")
     }
 
-    @Test("the source splitter handles a file truncated at any byte")
+    @Test("the source lint's tokenizer handles a file truncated at any byte")
     func truncationsEnd() {
         let text = "let a = #\"b \\#(c(\"d\")) \"# /* e /* f */ */ // g\n\"\"\"\nh\n\"\"\""
         for length in 0...text.utf8.count {

@@ -14,26 +14,32 @@ import Testing
         return (result.ending == .exited(0), result.standardOutput.components(separatedBy: "== summary")[2])
     }
 
-    @Test(arguments: ["false; true", "false | cat", "fail planted"], ["step", "start_step"])
+    @Test(
+        "a failure in a nested step of a test script fails the whole script",
+        arguments: ["false; true", "false | cat", "fail planted"], ["step", "start_step"])
     func aNestedFailureFailsTheRun(body: String, runner: String) async throws {
         let (passed, summary) = try await nested(body, by: runner)
         #expect(!passed && summary.contains(/FAILED +\d+ s  outer\nok +\d+ s  last/), "\(summary)")
     }
 
-    @Test(arguments: ["step", "start_step"])
+    @Test(
+        "a test script's summary names a skipped nested step and its reason",
+        arguments: ["step", "start_step"])
     func aNestedSkipIsNamedWithItsReason(runner: String) async throws {
         let (passed, summary) = try await nested("skip 'suite: no data'", by: runner)
         #expect(passed && summary.contains("outer (1 skipped)"))
         #expect(summary.contains("skipped  outer: inner: suite: no data"))
     }
 
-    @Test func aKilledBackgroundStepFailsTheRun() async throws {
+    @Test("a test script fails if one of its background steps is killed")
+    func aKilledBackgroundStepFailsTheRun() async throws {
         let killParent = #"read -r _ _ _ parent _ </proc/$BASHPID/stat; kill -9 "$parent""#
         let (passed, _) = try await nested(killParent, by: "start_step")
         #expect(!passed)
     }
 
-    @Test func aBackgroundStepWaitsForAFreeSlot() async throws {
+    @Test("a test script's background step waits for a free job slot")
+    func aBackgroundStepWaitsForAFreeSlot() async throws {
         let script = #". "$0"; start_step first true; start_step second true; say started; step_summary"#
         let result = try await run(
             "/bin/bash", ["-c", script, TestData.packageRoot + "/scripts/lib.sh"],

@@ -6,7 +6,7 @@ import Testing
 @Suite("The pace of whole simulated crawls")
 struct CrawlPaceTests {
     @Test(arguments: [(330, 6_000, 0), (120, 300, 4_000)])
-    func `one low-latency site does not make distant ones look like saturated bandwidth`(
+    func `one nearby site does not make the latency of distant sites look like saturated bandwidth`(
         roundTripMs: Int, latencyMs: Int, bodyMs: Int
     ) throws {
         var web = PlantedWeb(pageBytes: 20_000)

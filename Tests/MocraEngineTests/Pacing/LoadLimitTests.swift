@@ -20,7 +20,7 @@ struct LoadLimitTests {
         return machine.limit(at: now)?.workers
     }
 
-    @Test func `the worker limit falls while the I/O loop lags, and grows when it keeps up`() {
+    @Test func `the limit on concurrent pages falls while the I/O loop lags, and grows when it keeps up`() {
         var machine = LoadLimitMachine(limitMax: 1_000, .shard)
         #expect(end(10, lagMs: 100, running: 1_000, &machine) == nil)
         #expect(end(1_000, lagMs: 101, running: 1_000, &machine) == 500)
@@ -28,7 +28,7 @@ struct LoadLimitTests {
         #expect(end(64, lagMs: 0, running: 32, &machine) == 64)
     }
 
-    @Test func `the worker limit doubles every two seconds while the I/O loop does not lag`() {
+    @Test func `the limit on concurrent pages doubles every two seconds while the I/O loop does not lag`() {
         var machine = LoadLimitMachine(limitMax: 100, .shard)
         #expect(end(1, lagMs: 500, running: 1, &machine) == 96)
         end(100, lagMs: 500, running: 1, &machine)
@@ -38,7 +38,7 @@ struct LoadLimitTests {
             ])
     }
 
-    @Test func `a shard handover throttles a lane's workers only if the lane is overloaded`() {
+    @Test func `while a shard changes nodes, concurrent pages are limited only on an overloaded I/O loop`() {
         var process = ProcessMachine(LoadLimitMachine(limitMax: 100, .shard))
         let over = start.advanced(byMs: 1_000)
         func hold(busy: Int, at now: LoopInstant) -> LaneHold? {
@@ -54,12 +54,14 @@ struct LoadLimitTests {
     }
 
     @Test(arguments: [(1, nil), (2, 1_200), (4, 600), (16, 512)])
-    func `a lagging unsharded lane keeps enough workers for large store commits`(lanes: Int, workers: Int?) {
+    func `a lagging I/O loop of a standalone crawl keeps enough concurrent pages for large commits`(
+        lanes: Int, workers: Int?
+    ) {
         var machine = LoadLimitMachine(limitMax: 1_536, .run(lanes: lanes))
         #expect(end(1_000, lagMs: 500, running: 0, &machine) == workers)
     }
 
-    @Test func `a lagging lane with only a few workers is not throttled`() {
+    @Test func `a lagging I/O loop that processes only a few pages at once is not throttled`() {
         var machine = LoadLimitMachine(limitMax: 8, .shard)
         #expect(end(100, lagMs: 500, running: 8, &machine) == nil)
     }

@@ -9,7 +9,7 @@ struct PathPaceTests {
     private let start = LoopInstant(nanoseconds: 1_000_000_000)
 
     @Test(arguments: [(10_000, true, true), (1_000, true, false), (10_000, false, false)])
-    func `ten of 50 hosts count as dead only once the idle network has been tested`(
+    func `when 10 of 50 hosts fail, they count as dead only after a connectivity check passes`(
         afterMs: Int, isTested: Bool, isConfirmed: Bool
     ) {
         var machine = ConfirmationMachine()
@@ -32,7 +32,7 @@ struct PathPaceTests {
         #expect(FetchFailure(error).kind == .internal)
     }
 
-    @Test func `removing an operator's delay after a restart ends its wait`() {
+    @Test func `removing a host's delay override after a restart shortens its current wait`() {
         var hosts = HostTable(FrontierLimits(), domains: nil, restartedAt: start)
         hosts.rules.set(FrontierOrder(delayMs: 600_000), for: "a.test")
         let host = hosts.create("a.test")
