@@ -18,6 +18,7 @@ extension CrawlState {
     /// Stores the list last, so that a crash cannot give it to the crawl that this one replaces.
     func begin(_ plan: CrawlPlan, suffixes: PinnedSuffixList?) throws {
         try begin(plan)
+        MoveRecord.remove(in: path)
         do throws(StoreError) {
             try suffixes?.save()
         } catch {

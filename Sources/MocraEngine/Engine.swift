@@ -110,6 +110,9 @@ public final class Engine: Sendable {
         try change { state in state.parts.responseCache = (cache, isShared) }
     }
 
+    /// Makes a new run begin with the rows of a stopped crawl.
+    package func use(_ crawl: MovedCrawl) throws(EngineError) { try change { $0.parts.movedCrawl = crawl } }
+
     /// Whether any module asks for the response cache.
     package var wantsCache: Bool {
         state.withLock { $0.parts.modules.contains { ($0.responseCache ?? .never) != .never } }

@@ -9,6 +9,8 @@ struct CrawlJob: Equatable {
     /// The seed lists.
     var from: [String] = []
     var maxTime: String?
+    /// The upload with the state of a stopped crawl that the job continues.
+    var movedCrawl: String?
 
     /// This job, with the options of `earlier` as each one's `Resume` rule says.
     func merged(over earlier: CrawlJob) -> CrawlJob {

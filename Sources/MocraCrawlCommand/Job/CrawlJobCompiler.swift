@@ -73,12 +73,13 @@ package struct CrawlJobCompiler: JobCompiler {
         let files = try (plan.seedFiles ?? []).map { try SeedFile($0, directory: place.lists) }
         let ranks =
             try job.files.contains(Self.ranksName) ? OwnedFile.read("\(place.lists)/\(Self.ranksName)") : nil
+        let movedRanks = try engine.useMovedCrawl(of: job, in: place)
         // The user got these warnings with the job's receipt.
         _ = try Terminal.collecting {
             try Self.refusing {
                 try CrawlCommand.register(
                     plan, files, pipe: nil, state: place.state, outputs: try CrawlOutputs(plan, in: place),
-                    ranks: try ranks.map { try DomainRanks(encoded: $0) }, in: engine)
+                    ranks: try ranks.map { try DomainRanks(encoded: $0) } ?? movedRanks, in: engine)
             }
         }
     }
@@ -107,7 +108,8 @@ package struct CrawlJobCompiler: JobCompiler {
         var list = try StartList(
             seeds: try job.urls.map(Self.seed),
             from: try job.from.map { try sources.path($0, flag: "--from") },
-            isList: job.plan.isList == true, isPersistent: true, inMemoryCountMax: Self.storedSeedsMax)
+            isList: job.plan.isList == true && job.movedCrawl == nil, isPersistent: true,
+            inMemoryCountMax: Self.storedSeedsMax)
         job.plan.takeSeeds(of: list)
         guard !job.plan.starts.isEmpty else {
             throw JobRefusal("no URL to crawl: the job needs urls or from")
@@ -115,6 +117,9 @@ package struct CrawlJobCompiler: JobCompiler {
         try check(job, in: place)
         try OwnedFile.makeDirectory(place.lists)
         var files = try job.plan.openSeedFiles(adding: &list, in: place.lists).map(\.record.fileName)
+        if let source = job.movedCrawl {
+            files = try job.takeMovedCrawl(from: try sources.upload(source, flag: "moved_crawl"), in: place)
+        }
         if let ranks = list.takeRanks() {
             try OwnedFile.replace("\(place.lists)/\(Self.ranksName)", ranks.encoded)
             files.append(Self.ranksName)
@@ -133,6 +138,7 @@ package struct CrawlJobCompiler: JobCompiler {
         if let option = changes.options.first(where: { $0.key == nil && !changeable.contains($0.name) }) {
             throw JobRefusal("a run on a node keeps its seeds, rows and outputs: omit \(option.flag)")
         }
+        guard changes.movedCrawl == nil else { throw JobRefusal("moved_crawl: only a new run takes it") }
         _ = try changes.maxTimeMs()
         let job = changes.merged(over: CrawlJob(plan: try Stored(earlier).plan))
         try check(job, in: place)

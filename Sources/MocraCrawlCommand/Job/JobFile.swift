@@ -5,6 +5,7 @@ internal import MocraEngine
 extension CrawlJob {
     private static let version: Int = 1
     private static let versionMember: String = "version"
+    private static let movedMember: String = "moved_crawl"
 
     /// A member's value, whatever the option expects.
     private struct Member: Decodable {
@@ -46,6 +47,12 @@ extension CrawlJob {
         {
             throw JobRefusal("version: this mocra reads jobs of version \(Self.version)")
         }
+        if let moved = members.removeValue(forKey: Self.movedMember) {
+            guard case .text(let upload)? = moved.value else {
+                throw JobRefusal("\(Self.movedMember): accepted: upload:ID")
+            }
+            movedCrawl = upload
+        }
         for (name, member) in members.sorted(by: { $0.key < $1.key }) {
             let option = try Self.option(named: name)
             guard member.isValid, member.value.map({ option.set($0, in: &self) }) ?? true else {
@@ -70,6 +77,7 @@ extension CrawlJob {
             }
             lines.append("  \"\(option.member)\": \(String(decoding: writer.bytes, as: UTF8.self))")
         }
+        if let movedCrawl { lines.append("  \"\(Self.movedMember)\": \"\(movedCrawl)\"") }
         return "{\n" + lines.joined(separator: ",\n") + "\n}"
     }
 

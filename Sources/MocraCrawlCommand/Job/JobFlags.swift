@@ -33,6 +33,8 @@ struct JobFlags: ParsableArguments {
             that has ended continues.
             """, valueName: "run"))
     var attach: String?
+    @Flag(help: "With --resume, continue a crawl although --submit has moved it to a node.")
+    var ignoreMove: Bool = false
     /// The table from which the reference is generated.
     @Flag(help: .private)
     var printOptions: Bool = false
@@ -59,6 +61,8 @@ package struct JobSubmission {
     /// The run to follow or continue, in place of a new one.
     package let run: String?
     package let isQuiet: Bool
+    /// Set if the job continues a stopped crawl.
+    package let move: CrawlMove?
     fileprivate let job: CrawlJob
     fileprivate let command: CrawlCommand
 
@@ -68,6 +72,7 @@ package struct JobSubmission {
     /// The lists that the node cannot read itself. `-` is standard input.
     package var localLists: [String] {
         [].adding(job.from).adding(job.plan.blockLists.orEmpty).filter { RemoteFiles.store(for: $0) == nil }
+            + (move.map { [$0.exportPath] } ?? [])
     }
 
     /// The job file, in which each local list has the name of its upload.
@@ -75,6 +80,7 @@ package struct JobSubmission {
         var sent = job
         sent.from = job.from.map { uploads[$0] ?? $0 }
         sent.plan.blockLists = job.plan.blockLists?.map { uploads[$0] ?? $0 }
+        sent.movedCrawl = move.flatMap { uploads[$0.exportPath] }
         return sent.file
     }
 
@@ -115,7 +121,17 @@ extension CrawlCommand {
             print(String(decoding: writer.bytes, as: UTF8.self))
             return true
         }
-        guard jobOptions.printJob || jobOptions.submit != nil else { return false }
+        guard !jobOptions.ignoreMove || storage.resume != nil else {
+            throw ExitError(ExitError.wrongUse, "--ignore-move requires --resume DIR")
+        }
+        guard jobOptions.printJob || jobOptions.submit != nil else {
+            if let path = storage.resume, !storage.fresh, !jobOptions.ignoreMove,
+                let record = try MoveRecord(in: path)
+            {
+                throw record.refusal(of: path)
+            }
+            return false
+        }
         for option in JobOption.all {
             guard case .command(let isGiven) = option.field, isGiven(self), let reason = option.refusal else {
                 continue
@@ -136,10 +152,17 @@ extension CrawlCommand {
         guard let send = JobSubmission.sender.callback else {
             throw ExitError(ExitError.wrongUse, "--submit needs the full mocra command: run make build")
         }
+        guard storage.resume == nil || jobOptions.attach == nil else {
+            throw ExitError(ExitError.wrongUse, "--resume starts a new run on the node: omit it, or --attach")
+        }
+        let move = try storage.resume.map {
+            try CrawlMove($0, to: api, job, movesAgain: jobOptions.ignoreMove, isQuiet: reporting.quiet)
+        }
         try await send(
             JobSubmission(
                 api: api, keyFile: jobOptions.keyFile, account: jobOptions.account,
-                isDetached: jobOptions.detach, run: jobOptions.attach, isQuiet: reporting.quiet, job: job,
+                isDetached: jobOptions.detach, run: jobOptions.attach, isQuiet: reporting.quiet, move: move,
+                job: move?.job ?? job,
                 command: self))
         return true
     }

@@ -101,7 +101,9 @@ extension JobOption {
 
     private static let state: [JobOption] = [
         JobOption("state", notOnNode: nodeState) { $0.storage.state != nil },
-        JobOption("resume", notOnNode: nodeState) { $0.storage.resume != nil },
+        JobOption("resume", notOnNode: "with --submit, it moves a stopped crawl to the node") {
+            $0.storage.resume != nil && $0.jobOptions.submit == nil
+        },
         JobOption("fresh", notOnNode: "each job starts a new run") { $0.storage.fresh },
         JobOption("retry-failed", notOnNode: "use POST /runs/ID/retry-failed") { $0.storage.retryFailed },
         JobOption("no-state", notOnNode: nodeState) { $0.storage.noState },
@@ -168,6 +170,7 @@ extension JobOption {
         JobOption("key-file") { $0.jobOptions.keyFile != nil },
         JobOption("account") { $0.jobOptions.account != nil },
         JobOption("detach") { $0.jobOptions.detach },
+        JobOption("ignore-move") { $0.jobOptions.ignoreMove },
         JobOption("attach") { $0.jobOptions.attach != nil },
     ]
 }

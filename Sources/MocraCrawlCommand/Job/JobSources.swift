@@ -56,7 +56,13 @@ final class JobSources {
         guard source.hasPrefix(Self.uploadPrefix) else {
             return try place.allowed(source, flag: flag, or: [Self.uploadPrefix + "ID"])
         }
-        guard let id = UUIDv7(String(source.dropFirst(Self.uploadPrefix.count))),
+        return try upload(source, flag: flag)
+    }
+
+    /// The path of one of the account's uploads.
+    func upload(_ source: String, flag: String) throws(JobRefusal) -> String {
+        guard source.hasPrefix(Self.uploadPrefix),
+            let id = UUIDv7(String(source.dropFirst(Self.uploadPrefix.count))),
             case let path = "\(place.uploads)/\(id)", FileManager.default.fileExists(atPath: path)
         else { throw JobRefusal("\(flag) \(source.prefix(60)): the account has no such upload on this node") }
         names[path] = source

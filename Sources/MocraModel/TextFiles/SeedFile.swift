@@ -23,7 +23,7 @@ package final class SeedFile: Sendable {
         case memory([UInt8])
     }
 
-    static let temporaryName = "seed-copy.new"
+    package static let temporaryName = "seed-copy.new"
     private static let nameSuffix = ".seed-copy"
     /// More than the longest line.
     private static let blockBytes = 2 * WebURL.lengthBytesMax

@@ -292,6 +292,10 @@ actor ShardHost {
         case .poll:
             do {
                 let poll = try JSONDecoder().decode(ShardPoll.self, from: Data(payload))
+                // A shard that opens just after this has no rows for one round, and a run needs several to end.
+                for each in poll.batch ?? [] where each.isInEveryShard == true {
+                    for shard in await openShards { _ = await shard.include(each.run ?? "") }
+                }
                 if let polls = poll.batch {
                     var reports: [ShardBatchReport] = []
                     for runner in runners { reports.append(await runner.report(on: polls)) }

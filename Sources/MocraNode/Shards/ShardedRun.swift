@@ -163,7 +163,8 @@ struct ShardedRun {
             step == .close || (totalledAt?.milliseconds(to: .now()) ?? .max / 2) + waitMs >= 1_000
         let poll = ShardPoll(
             run: id, step: step, budget: budget, sweep: end == nil ? sweep.order : nil,
-            wantsTotals: wantsTotals)
+            wantsTotals: wantsTotals,
+            isInEveryShard: record.job?.files.contains(MovedCrawl.fileName) == true ? true : nil)
         guard let reports = await context.poller.poll(poll, afterMs: waitMs), reports.count == context.count
         else { return false }
         let (run, paused) = context.client.replica.read { ($0.runs[id], $0.paused) }

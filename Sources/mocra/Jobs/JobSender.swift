@@ -28,6 +28,13 @@ struct JobSender {
     private func submit() async throws -> String {
         var uploads: [String: String] = [:]
         for path in submission.localLists { uploads[path] = "upload:" + (try await upload(path)) }
+        guard let move = submission.move else { return try await submit(uploads, query: query) }
+        let keyed = query + (query.isEmpty ? "?" : "&") + "idempotency_key=" + move.idempotencyKey
+        return try await move.recording { try await submit(uploads, query: keyed) }
+    }
+
+    /// - Parameter uploads: By path, the names of the job's uploads.
+    private func submit(_ uploads: [String: String], query: String) async throws -> String {
         // The node's messages name the uploads, and the user knows the files.
         func local(_ text: String) -> String { uploads.reduce(text) { $0.replacing($1.value, with: $1.key) } }
         let answer: NodeAnswer

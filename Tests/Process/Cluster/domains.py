@@ -63,6 +63,27 @@ def test_a_node_through_a_kill(lab):
     check_steering(origin, node, restart)
 
 
+@pytest.mark.parametrize("restarts", [False, pytest.param(True, marks=pytest.mark.variants)])
+def test_removing_a_delay_ends_the_wait_of_a_later_run(lab, restarts):
+    origin = lab.origin()
+    modules = [site_module(name, origin.url(1, name, 3), cron="0 0 29 2 *") for name in ("first", "later")]
+    modules[1]["start"].append(origin.url(2, "other", 7))
+    node = lab.node("node", {"modules": modules, "politeness": {"delay_ms": 50}}).start()
+    node.cli("domains", "delay", "127.0.1.1", "600000")
+    first = node.dispatch("first")
+    wait_until("the first page", lambda: origin.requests("first"))
+    node.post(f"/runs/{first}/cancel")
+    node.wait_for_run(first, "cancelled")
+    if restarts:
+        node.stop()
+        node.start()
+    run = node.dispatch("later")
+    wait_until("the other host", lambda: len(origin.requests("other")) == 7)
+    assert not origin.requests("later")
+    node.cli("domains", "delay", "127.0.1.1", "default")
+    node.wait_for_run(run)
+
+
 @pytest.mark.variants
 def test_a_sharded_run_whose_shards_move(lab):
     origin = lab.origin()

@@ -11,6 +11,12 @@ struct HostRules: Sendable {
 
     static func isWildcard(_ name: String) -> Bool { name.hasPrefix("*.") }
 
+    /// The names of the overrides that apply to all hosts of a name, which may itself be `*.NAME`.
+    static func names(covering name: String) -> [String] {
+        let host = name.dropFirst(isWildcard(name) ? 2 : 0)
+        return [String(name[...].withoutFinalDot)] + host.domainSuffixes.map { "*.\($0)" }
+    }
+
     /// Replaces an override. Returns the earlier one.
     @discardableResult
     mutating func set(_ order: FrontierOrder, for name: String) -> FrontierOrder? {

@@ -68,6 +68,22 @@ struct StoredSite: Sendable {
         }
     }
 
+    /// Visits the verdicts on mirrors of all sites, each with its host without `www`.
+    static func forEachMirror(in store: any Store, _ visit: (String, Mirrors.Verdict) -> Void)
+        throws(StoreError)
+    {
+        try store.scanMeta("site") { key, value throws(RowError) in
+            let name = key.dropFirst("site/".utf8.count).prefix { $0 != UInt8(ascii: " ") }
+            let rest = key.dropFirst(name.endIndex + 1)
+            guard rest.first == UInt8(ascii: "m") else { return true }
+            var reader = RowReader(value)
+            let site: UInt64 = rest.dropFirst().reduce(0) { $0 << 8 | UInt64($1) }
+            let verdict = Mirrors.Verdict(site: site, keepsWWW: try reader.byte() == 1)
+            visit(String(decoding: name, as: UTF8.self), verdict)
+            return true
+        }
+    }
+
     /// The rules that stand in for a robots.txt that fails.
     func fallbacks(for agent: String, at now: WallClockInstant) -> [(home: WebURL, rules: RobotsRules)] {
         let oldestMs = now.milliseconds - Int64(RobotsMemory.failingMsMax)

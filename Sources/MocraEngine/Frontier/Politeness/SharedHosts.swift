@@ -142,7 +142,7 @@ public final class SharedHosts: Sendable {
                 if let answer { continuation.resume(returning: answer) } else { watch(host) }
             }
         } onCancel: {
-            giveUp(host, ticket)
+            dismissWaiters(at: host, with: .cancelled) { $0.ticket == ticket }
         }
     }
 
@@ -175,17 +175,31 @@ public final class SharedHosts: Sendable {
         for waiter in sentAway { waiter.continuation.resume(returning: .blocked(until: instant)) }
     }
 
-    private func giveUp(_ host: String, _ ticket: Int) {
-        let waiter = state.withLock { state -> Waiter? in
-            guard let index = state.hosts[host]?.waiters.firstIndex(where: { $0.ticket == ticket }),
-                let waiter = state.hosts[host]?.waiters.remove(at: index)
-            else { return nil }
-            if state.hosts[host]?.waiters.contains(where: { $0.run == waiter.run }) == false {
-                state.hosts[host]?.machine.gaveUp(waiter.run)
-            }
-            return waiter
+    /// Ends a run's waits at the hosts that these overrides cover, so that it asks again with their new delay.
+    /// Complexity: O(hosts).
+    func reconsider(_ run: Int, under names: some Collection<String>) {
+        let awaited = state.withLock { $0.hosts.filter { $1.waiters.contains { $0.run == run } }.keys }
+        for host in awaited where HostRules.names(covering: host).contains(where: names.contains) {
+            dismissWaiters(at: host, with: .blocked(until: .now())) { $0.run == run }
         }
-        waiter?.continuation.resume(returning: .cancelled)
+    }
+
+    private func dismissWaiters(at host: String, with answer: Answer, where isDismissed: (Waiter) -> Bool) {
+        let dismissed = state.withLock { state -> [Waiter] in
+            guard var known = state.hosts[host], case let found = known.waiters.filter(isDismissed),
+                let run = found.first?.run
+            else { return [] }
+            known.waiters.removeAll(where: isDismissed)
+            if !known.waiters.contains(where: { $0.run == run }) {
+                known.machine.gaveUp(run)
+                // The next handover may be due sooner than this run's was.
+                known.isWatched = false
+            }
+            state.hosts[host] = known
+            return found
+        }
+        for waiter in dismissed { waiter.continuation.resume(returning: answer) }
+        watch(host)
     }
 
     /// Schedules the host's next handover, if one is pending and none is scheduled.

@@ -59,25 +59,31 @@ package enum HostLogRows {
     static func forEachURL(
         in store: any Store, from lower: [UInt8] = [], below upper: [UInt8]? = nil, _ visit: (SeenRow) -> Void
     ) throws(StoreError) {
+        try forEachEntry(in: store, from: lower, below: upper) { visit($2) }
+    }
+
+    /// As `forEachURL`, with each URL's host key and fingerprint. In the flat layout, those mean nothing.
+    static func forEachEntry(
+        in store: any Store, from lower: [UInt8] = [], below upper: [UInt8]? = nil,
+        _ visit: (_ host: UInt64, URLFingerprint, SeenRow) -> Void
+    ) throws(StoreError) {
         var (host, log): (UInt64, HostLog) = (0, HostLog())
         try store.scan(.seen, from: lower, below: upper, reversed: false) { key, value throws(StoreError) in
             try decoding(in: store) { () throws(RowError) in
                 var reader = RowReader(key)
                 let keyHost = try reader.sortable64()
                 if keyHost != host {
-                    log.forEachURL { visit($1) }
+                    log.forEachURL { visit(host, $0, $1) }
                     (host, log) = (keyHost, HostLog())
                 }
                 guard !isKey(key) else { return try log.load(value) }
-                if log.byteCount > 0 {
-                    let identity = URLFingerprint(high: try reader.sortable64(), low: try reader.sortable64())
-                    guard log.find(identity) == nil else { return }
-                }
-                visit(try SeenRow(value))
+                let high = try reader.sortable64()
+                let identity = URLFingerprint(high: high, low: reader.isAtEnd ? 0 : try reader.sortable64())
+                if log.find(identity) == nil { visit(host, identity, try SeenRow(value)) }
             }
             return true
         }
-        log.forEachURL { visit($1) }
+        log.forEachURL { visit(host, $0, $1) }
     }
 
     /// The number of URLs that a range of whole hosts has seen.

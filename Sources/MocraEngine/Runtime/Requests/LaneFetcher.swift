@@ -90,10 +90,10 @@ final class LaneFetcher {
         switch answer {
         case .begins: break
         case .cancelled: throw .cancellation
-        case .blocked(let until): throw backOff(from: request.url, until: until, on: lane)
+        case .blocked(let until): throw postpone(request.url, until: until, on: lane)
         }
         let url = request.url
-        defer { seat?.hosts.ended(host, delayMs: delayMs(of: url, on: lane)) }
+        defer { seat?.hosts.ended(host, delayMs: owedMs(after: url, on: lane)) }
         return try await context.fetchRouter.fetch(
             request, for: page, of: module, on: lane, saver: saver, requested: requested
         ) { () throws(FetchError) in
@@ -145,6 +145,16 @@ final class LaneFetcher {
         return .hostBlocked
     }
 
+    /// As `backOff`, except that the wait for an operator's delay counts from now, and ends with that delay.
+    @inline(never)
+    private func postpone(_ url: WebURL, until: LoopInstant, on lane: isolated CrawlLane) -> FetchError {
+        guard until > .now(), owedMs(after: url, on: lane) < delayMs(of: url, on: lane),
+            context.politeness.sharedHosts?.hosts.blockedUntil(String(url.host)) == nil
+        else { return backOff(from: url, until: until, on: lane) }
+        lane.frontier.noteNavigation(to: url, at: .now())
+        return .hostBlocked
+    }
+
     /// Waits for other runs at the host's IP address. A cancelled task gets no permit, and its fetch fails.
     @inline(never)
     private func addressPermit(for url: WebURL, isPage: Bool, on lane: isolated CrawlLane) async
@@ -165,7 +175,24 @@ final class LaneFetcher {
     @inline(never)
     private func delayMs(of url: WebURL, on lane: isolated CrawlLane) -> Int {
         let index = lane.frontier.hostIndex(of: url)
+        // A delay that came with a moved crawl must not slow other runs down.
+        if let sharedMs = context.politeness.sharedDelayMs,
+            context.plan.movedOverrides?.setsDelay(of: url.host) == true
+        {
+            let crawlDelayMs = lane.frontier.hosts[index].politeness.crawlDelayMs
+            return max(sharedMs, crawlDelayMs)
+        }
         return lane.frontier.hosts[index].politeness.distanceMs(withDelay: context.politeness.sharedDelayMs)
+    }
+
+    /// What other runs must wait after a fetch. Each adds an operator's delay itself, for as long as it is set.
+    @inline(never)
+    private func owedMs(after url: WebURL, on lane: isolated CrawlLane) -> Int {
+        let delayMs = delayMs(of: url, on: lane)
+        let host = lane.frontier.hosts[lane.frontier.hostIndex(of: url)].politeness
+        guard host.askedMs > max(host.delayMs, host.crawlDelayMs) else { return delayMs }
+        return min(
+            delayMs, max(context.politeness.sharedDelayMs ?? host.delayMs, host.crawlDelayMs, host.penaltyMs))
     }
 
     /// Fails the fetch as a cancellation, which costs no retry, if the node's lease has expired.

@@ -37,8 +37,10 @@ struct RunHandle: Sendable {
         } ?? []
     }
 
-    func apply(_ orders: [String: HostOrder]) {
+    func apply(_ changes: [String: HostOrder]) {
+        let orders = context.plan.movedOverrides?.merging(changes) ?? changes
         for lane in lanes { lane.post(.orders(orders)) }
+        if let seat = context.politeness.sharedHosts { seat.hosts.reconsider(seat.run, under: orders.keys) }
     }
 
     /// Queues an operator's URLs. Nil if the run is in memory, has ended, or has no such module or step.

@@ -13,6 +13,7 @@ final class RunPlan: Sendable {
         var responseCache: (cache: ResponseCache, isShared: Bool)?
         var proxies: ProxyPool?
         var downloaders: [String: FetchRouter.Route] = [:]
+        var movedCrawl: MovedCrawl?
     }
 
     let configuration: EngineConfiguration
@@ -26,6 +27,9 @@ final class RunPlan: Sendable {
     /// The modules' `context.cache`. A local one persists if the run does.
     let cache: ModuleCache
     let blockLists: BlockLists?
+    /// The stopped crawl that the run continues.
+    let movedCrawl: MovedCrawl?
+    let movedOverrides: MovedOverrides?
     let isStanding: Bool
 
     /// Errors: `moduleStep` if a module cannot take the task; `sink` if one names an unknown sink.
@@ -46,6 +50,8 @@ final class RunPlan: Sendable {
         self.cache = cache
         sinks = parts.sinks
         routing = parts.routing
+        movedCrawl = parts.movedCrawl
+        movedOverrides = parts.movedCrawl.flatMap { MovedOverrides($0, options.part?.shards) }
         isStanding = options.standing != nil
         do throws(BlockList.Failure) {
             blockLists = try BlockLists.open(configuration.frontier.blockLists)

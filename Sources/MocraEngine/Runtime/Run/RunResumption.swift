@@ -13,6 +13,7 @@ struct RunResumption: Sendable {
 
     /// Dispatches the stored work. The caller must have counted one unit of outstanding work for this.
     func begin() {
+        if context.plan.movedOverrides != nil { RunHandle(lanes: lanes, context: context).apply([:]) }
         if let inputs = state.firstInputs { return open { () throws(StoreError) in try start(inputs) } }
         state.writer.perform { open { () throws(StoreError) in try start(try restore()) } }
     }

@@ -114,6 +114,7 @@ struct RunStateOpener {
         var state: RunState
         do throws(StoreError) {
             try SinkResumption.restore(sinks, from: store)
+            if let crawl = plan.movedCrawl { try await importRows(of: crawl, into: store, intake) }
             state = try await prepare(store, intake)
         } catch {
             store.close()
@@ -194,15 +195,38 @@ struct RunStateOpener {
         return frontier
     }
 
+    private var syncMode: StoreSyncMode { configuration.store.syncMode == .async ? .async : .fsync }
+
+    private func readOpening(_ store: any Store, _ names: SinkNames?) throws(StoreError) -> RunOpening {
+        var system = SystemRandomNumberGenerator()
+        return try RunOpening(
+            store, plan.modules, newRun: options.run ?? RunIdentifier(using: &system), names,
+            separatesWork: lifeCycle.separatesWork, storesHostLogs: lifeCycle.storesHostLogs)
+    }
+
+    /// Afterwards the run opens like one that resumes.
+    private func importRows(of crawl: MovedCrawl, into store: any Store, _ intake: DiskIntake?)
+        async throws(StoreError)
+    {
+        guard let first = try CrawlImport.nextBlock(in: store) else { return }
+        let opening = try readOpening(store, nil)
+        let writer = StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard, thread: firstThread)
+        let rows = CrawlImport(
+            crawl: crawl, shards: options.part?.shards, frontier: makeFrontier(opening), writer: writer)
+        do throws(StoreError) {
+            try await rows.run(from: first, opening, plan.modules)
+        } catch {
+            await writer.stop()
+            throw error
+        }
+        await writer.stop()
+    }
+
     private func prepare(_ store: any Store, _ intake: DiskIntake?) async throws(StoreError) -> RunState {
         let modules = plan.modules
-        var system = SystemRandomNumberGenerator()
         let names = SinkNames(beside: store, below: options.dataRoot)
-        let opening = try RunOpening(
-            store, modules, newRun: options.run ?? RunIdentifier(using: &system), names,
-            separatesWork: lifeCycle.separatesWork, storesHostLogs: lifeCycle.storesHostLogs)
+        let opening = try readOpening(store, names)
         let frontier = makeFrontier(opening)
-        let syncMode: StoreSyncMode = configuration.store.syncMode == .async ? .async : .fsync
         let writer = StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard, thread: firstThread)
         do throws(StoreError) {
             try opening.absent.requireNoPartialImport(in: store.path)
@@ -278,8 +302,10 @@ struct RunStateOpener {
     /// Completes what an earlier process left half done, and queues the deferred URLs that are allowed now.
     private func recover(_ frontier: FrontierStore, _ writer: StoreWriter) async throws(StoreError) {
         try await TransferRecovery(frontier: frontier).run(writer)
+        let orders = options.hostOrders?.all ?? [:]
         try await DeferralCheck.requeue(
-            plan, options.hostOrders?.all ?? [:], frontier, writer, StartProgress(options.onStartProgress))
+            plan, plan.movedOverrides?.merged(with: orders) ?? orders, frontier, writer,
+            StartProgress(options.onStartProgress))
     }
 
     /// Counts the crash marks of an earlier process, and begins a new board. Also returns how long the run
