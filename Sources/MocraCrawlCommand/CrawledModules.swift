@@ -95,15 +95,9 @@ extension CrawlCommand {
         _ = try siteFields(plan.select ?? [])
         _ = try plan.cookies?.cookies([])
         guard plan.module != nil else { return }
-        var given = [("--select", plan.select?.isEmpty == false), ("--follow-rel", plan.followRel != nil)]
-        if plan.spider != nil {
-            given += [
-                ("URLs and --from", !plan.starts.isEmpty), ("--header", !plan.header.isEmpty),
-                ("--allow-host", !plan.allowHost.isEmpty), ("--sitemap", plan.sitemap),
-                ("--cookies", plan.cookies != nil),
-            ]
-        }
-        if let (flag, _) = given.first(where: \.1) {
+        let job = CrawlJob(plan: plan, urls: plan.starts)
+        if let option = job.conflict(with: String(plan.moduleFlag.dropFirst(2))) {
+            let flag = option.name == JobOption.urlsName ? "URLs and --from" : option.flag
             throw ExitError(ExitError.wrongUse, "the \(plan.moduleFlag) file defines the crawl: omit \(flag)")
         }
         let modules = try plan.declaredModules() ?? []

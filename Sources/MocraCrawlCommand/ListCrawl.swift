@@ -5,20 +5,18 @@ extension CrawlPlan {
     /// Refuses the flags that would give an input more or less than one row.
     func checkList() throws {
         guard isList == true else { return }
-        let conflicts: [(flag: String, isGiven: Bool)] = [
-            ("--depth", depth.map { Int($0) != 0 } ?? false), ("--sitemap", sitemap),
-            ("--follow-rel", followRel != nil), ("--include", include != nil),
-            ("--exclude", exclude != nil && !checksLinks), ("--assets", files?.fetchesAssets == true),
-            ("--drop-duplicates", content?.dropsDuplicates == true),
-        ]
-        if let flag = conflicts.first(where: \.isGiven)?.flag {
-            throw ExitError(
-                ExitError.wrongUse, "--list follows no links and writes one row for each input: omit \(flag)")
-        }
         guard changes?.revisit == nil else {
             throw ExitError(
                 ExitError.wrongUse,
                 "--list fetches each input once a pass: replace --revisit with --changes and --every")
+        }
+        var job = CrawlJob(plan: self)
+        // A list has depth 0 anyway, and a link check can leave links out.
+        if depth.flatMap({ Int($0) }) == 0 { job.plan.depth = nil }
+        if checksLinks { job.plan.exclude = nil }
+        if let flag = job.conflict(with: "list")?.flag {
+            throw ExitError(
+                ExitError.wrongUse, "--list follows no links and writes one row for each input: omit \(flag)")
         }
         if let taken = (select ?? []).map(SiteField.name(in:)).first(where: ListModule.itemFields.contains) {
             throw ExitError(ExitError.wrongUse, "--select: --list writes \(taken); choose another name")

@@ -23,6 +23,9 @@ struct CrawlJob: Equatable {
     /// The options that it sets.
     var options: [JobOption] { JobOption.all.filter { $0.value(in: self) != nil } }
 
+    /// The first of its options that the option `name` refuses.
+    func conflict(with name: String) -> JobOption? { options.first { $0.conflicts.contains(name) } }
+
     /// Prints a warning for each option that has no effect with these outputs.
     func warnAboutIdleOptions(_ outputs: CrawlOutputs) {
         for option in options {

@@ -14,11 +14,11 @@ extension JobOption {
     private static let nodeState: String = "the node keeps the run's state"
 
     private static let seeds: [JobOption] = [
-        JobOption(urlsName, .texts(\.urls), .adds),
-        JobOption("from", .texts(\.from), .adds),
+        JobOption(urlsName, .texts(\.urls), .adds, notWith: ["spider"]),
+        JobOption("from", .texts(\.from), .adds, notWith: ["spider"]),
         JobOption("list", .flag(\.plan.isList.isOn)),
-        JobOption("sitemap", .flag(\.plan.sitemap)),
-        JobOption("follow-rel", .texts(\.plan.followRel.orEmpty)),
+        JobOption("sitemap", .flag(\.plan.sitemap), notWith: ["list", "spider"]),
+        JobOption("follow-rel", .texts(\.plan.followRel.orEmpty), notWith: ["list", "module", "spider"]),
         JobOption("module", .text(\.plan.module), notOnNode: code),
     ]
 
@@ -37,15 +37,15 @@ extension JobOption {
     ]
 
     private static let scope: [JobOption] = [
-        JobOption("allow-host", .texts(\.plan.allowHost), .adds),
-        JobOption("include", .texts(\.plan.include.words), key: "frontier.include"),
-        JobOption("exclude", .texts(\.plan.exclude.words), key: "frontier.exclude"),
+        JobOption("allow-host", .texts(\.plan.allowHost), .adds, notWith: ["spider"]),
+        JobOption("include", .texts(\.plan.include.words), key: "frontier.include", notWith: ["list"]),
+        JobOption("exclude", .texts(\.plan.exclude.words), key: "frontier.exclude", notWith: ["list"]),
         // Earlier block lists stay in force, so that omitting one by mistake never unblocks its domains.
         JobOption("block-list", .texts(\.plan.blockLists.orEmpty), .adds),
         JobOption(
             "skip-nofollow", .flag(\.plan.skipsNofollow.isOn), key: "frontier.follow_nofollow",
             keyValue: "false"),
-        JobOption("depth", .text(\.plan.depth), key: "frontier.max_depth"),
+        JobOption("depth", .text(\.plan.depth), key: "frontier.max_depth", notWith: ["list"]),
         JobOption("max-pages", .text(\.plan.maxPages), key: "frontier.max_pages"),
         JobOption("max-time", .text(\.maxTime), .once),
     ]
@@ -61,7 +61,8 @@ extension JobOption {
         JobOption(
             "warc-bodies", .text(\.plan.warcBodies), key: "download_config.warc_bodies", needs: archive),
         JobOption(
-            "select", .texts(\.plan.select.orEmpty), .replacesByName { SiteField.name(in: $0) }, needs: items),
+            "select", .texts(\.plan.select.orEmpty), .replacesByName { SiteField.name(in: $0) }, needs: items,
+            notWith: ["module", "spider"]),
         JobOption("fields", .text(\.plan.fields)),
         JobOption("rotate", .text(\.plan.rotate)),
         JobOption("rotate-time", .text(\.plan.rotateTime)),
@@ -78,7 +79,7 @@ extension JobOption {
         JobOption("whole-page", .flag(\.plan.content.part.isWholePage)),
         JobOption(
             "drop-duplicates", .flag(\.plan.content.part.dropsDuplicates),
-            notWithShards: "shards share no index of their pages' content"),
+            notWithShards: "shards share no index of their pages' content", notWith: ["list"]),
         JobOption(
             "markdown-dir", .text(\.plan.content.part.markdownDirectory),
             notOnNode: "it writes to a local directory: use --content markdown"),
@@ -93,7 +94,7 @@ extension JobOption {
         JobOption(
             "save-max-size", .text(\.plan.saveMaxSize), key: "download_config.max_file_size",
             needs: Need(text: "--save") { plan, _ in plan.files?.directory != nil || plan.module != nil }),
-        JobOption("assets", .flag(\.plan.files.part.fetchesAssets)),
+        JobOption("assets", .flag(\.plan.files.part.fetchesAssets), notWith: ["list"]),
         JobOption(
             "check-links", .flag(\.plan.files.part.checksLinks),
             notOnNode: "its report is read from a local state directory"),
@@ -122,8 +123,8 @@ extension JobOption {
     ]
 
     private static let requests: [JobOption] = [
-        JobOption("header", .texts(\.plan.header), .replacesByName { headerName($0) }),
-        JobOption("cookies", .flag(\.plan.cookies.isPresent)),
+        JobOption("header", .texts(\.plan.header), .replacesByName { headerName($0) }, notWith: ["spider"]),
+        JobOption("cookies", .flag(\.plan.cookies.isPresent), notWith: ["spider"]),
         JobOption("cookie", .texts(\.plan.cookies.part.pairs), .adds),
         JobOption("cookie-file", .texts(\.plan.cookies.part.saved), .adds),
         JobOption("render", .text(\.plan.render), key: "download_config.render"),
@@ -148,7 +149,7 @@ extension JobOption {
     ]
 
     private static let changes: [JobOption] = [
-        JobOption("revisit", .text(\.plan.changes.part.revisit), notOnNode: history),
+        JobOption("revisit", .text(\.plan.changes.part.revisit), notOnNode: history, notWith: ["list"]),
         JobOption("write-unchanged", .flag(\.plan.changes.part.writesUnchanged), notOnNode: history),
         JobOption(
             "ignore-selector", .texts(\.plan.changes.part.ignoredSelectors.orEmpty), notOnNode: history),
