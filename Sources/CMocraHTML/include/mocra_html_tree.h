@@ -1,5 +1,5 @@
 // A document tree. Nodes are indices into one array, and their names, attributes and text are ranges of the
-// source bytes.
+// source bytes. mocra_html_link_tokens.h builds the same tree, and finds the links in the same pass.
 #ifndef MOCRA_HTML_TREE_H
 #define MOCRA_HTML_TREE_H
 
