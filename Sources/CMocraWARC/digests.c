@@ -149,13 +149,3 @@ bool mocra_warc_digest_blocks(const mocra_warc_block *blocks, size_t count, uint
         if (!hash(message_at(blocks, i), digests + i * MOCRA_WARC_DIGEST_BYTES)) return false;
     return true;
 }
-
-bool mocra_warc_digests(const uint8_t *head, size_t head_length, const uint8_t *body, size_t body_length,
-                        uint8_t *block_digest, uint8_t *payload_digest) {
-    uint8_t digests[2 * MOCRA_WARC_DIGEST_BYTES];
-    mocra_warc_block block = {head, head_length, body, body_length};
-    if (!mocra_warc_digest_blocks(&block, 1, digests)) return false;
-    memcpy(block_digest, digests, MOCRA_WARC_DIGEST_BYTES);
-    memcpy(payload_digest, digests + MOCRA_WARC_DIGEST_BYTES, MOCRA_WARC_DIGEST_BYTES);
-    return true;
-}

@@ -3,7 +3,7 @@ import Synchronization
 
 /// A page's WARC records, ready to be appended.
 package struct EncodedPage: Sendable {
-    /// Kept for `ArchiveEncoder.confirm`.
+    /// Kept for `ArchiveEncoder.confirm`. It has its body only if `bytes` does not.
     let page: ArchivedPage
     let response: HashedResponse
     /// The record that `answer` is a revisit of.
@@ -15,7 +15,7 @@ package struct EncodedPage: Sendable {
     let original: ArchivedOriginal?
 }
 
-/// Hashes, builds and compresses WARC records, so that an archive's writer only appends them.
+/// Builds and compresses WARC records, so that an archive's writer only appends them.
 ///
 /// Isolation: any thread.
 package final class ArchiveEncoder: Sendable {
@@ -26,9 +26,8 @@ package final class ArchiveEncoder: Sendable {
 
     package init(isCompressed: Bool) { self.isCompressed = isCompressed }
 
-    func encode(_ page: ArchivedPage) -> EncodedPage {
-        let response = HashedResponse(page)
-        return encode(page, response, earlier: bodies.withLock { $0[response.payload] })
+    func encode(_ page: ArchivedPage, _ response: HashedResponse) -> EncodedPage {
+        encode(page, response, earlier: bodies.withLock { $0[response.payload] })
     }
 
     /// Returns the records to append next. They are encoded again if the same body was appended or forgotten
@@ -70,53 +69,15 @@ package final class ArchiveEncoder: Sendable {
         let answer =
             others.count == records.others.count
             ? spliced ?? bytes(of: records.answer, body: body, isPacked: isPacked) : nil
+        var kept = page
+        if earlier == nil {
+            // These records can only turn into a revisit. Freeing a large body would slow the writer down.
+            kept.body = []
+            kept.gzippedBody = nil
+        }
         return EncodedPage(
-            page: page, response: response, refersTo: earlier?.id,
+            page: kept, response: response, refersTo: earlier?.id,
             bytes: answer.map { ($0, others.reduce([], +)) }, indexEntry: WARCIndex.Entry(records.answer),
             original: records.original)
-    }
-}
-
-/// The pages on their way to an archive's writer. They are encoded on all cores, and keep their order.
-///
-/// Isolation: any thread.
-package final class ArchiveQueue: Sendable {
-    package typealias Page = (page: EncodedPage, receipt: ArchiveReceipt)
-
-    private static let batchPages: Int = 32
-
-    package let encoder: ArchiveEncoder
-    private let jobs: OrderedJobs<Page> = OrderedJobs()
-    /// The number of finished jobs that have not been taken. A job is counted just before its `onEncoded`.
-    private let encodedCount: Atomic<Int> = Atomic(0)
-
-    package init(isCompressed: Bool) { encoder = ArchiveEncoder(isCompressed: isCompressed) }
-
-    /// Whether to write now. A sync costs the writer as much as several pages, so it lets half of a backlog
-    /// gather, and syncs that while the other half is encoded.
-    package var hasBatch: Bool {
-        jobs.hasFinished && encodedCount.load(ordering: .acquiring) >= min(Self.batchPages, jobs.count / 2)
-    }
-
-    package var isEmpty: Bool { jobs.count == 0 }
-
-    /// - Parameter onEncoded: Called on another thread, when `hasBatch` may have become true.
-    package func add(_ page: ArchivedPage, onEncoded: @escaping @Sendable () -> Void) -> ArchiveReceipt {
-        let receipt = ArchiveReceipt()
-        jobs.submit { [encoder] in
-            (encoder.encode(page), receipt)
-        } onFinish: { [self] in
-            encodedCount.add(1, ordering: .releasing)
-            onEncoded()
-        }
-        return receipt
-    }
-
-    /// The pages that are ready, in order. With `waiting`, blocks until all are.
-    package func takeEncoded(waiting: Bool = false) -> [Page] {
-        var pages: [Page] = []
-        while let page = waiting ? jobs.waitForNext() : jobs.takeFinished() { pages.append(page) }
-        encodedCount.subtract(pages.count, ordering: .releasing)
-        return pages
     }
 }

@@ -10,6 +10,11 @@ package final class OrderedJobs<Value: Sendable>: Sendable {
         let finished: DispatchSemaphore = DispatchSemaphore(value: 0)
 
         var isFinished: Bool { value.withLock { $0 != nil } }
+
+        func finish(_ result: Value) {
+            value.withLock { $0 = result }
+            finished.signal()
+        }
     }
 
     private let slots: Mutex<FirstInFirstOut<Slot>> = Mutex(FirstInFirstOut())
@@ -25,17 +30,35 @@ package final class OrderedJobs<Value: Sendable>: Sendable {
     /// Whether `takeFinished` has a result.
     package var hasFinished: Bool { slots.withLock { $0.first?.isFinished ?? false } }
 
-    /// - Parameter onFinish: Runs after the job, on its thread. Earlier jobs may still be running.
-    package func submit(
-        _ job: @escaping @Sendable () -> Value, onFinish: @escaping @Sendable () -> Void = {}
-    ) {
+    package func submit(_ job: @escaping @Sendable () -> Value) {
         let slot = Slot()
         slots.withLock { $0.append(slot) }
+        BlockingPool.encoding.submit { slot.finish(job()) }
+    }
+
+    /// Submits `count` jobs, which begin once `prepare` has returned an input for each.
+    ///
+    /// - Parameter onFinish: Runs after the last of them, on its thread. Earlier jobs may still be running.
+    package func submit<Input: Sendable>(
+        count: Int, prepare: @escaping @Sendable () -> [Input], job: @escaping @Sendable (Input) -> Value,
+        onFinish: @escaping @Sendable () -> Void
+    ) {
+        let group = (0..<count).map { _ in Slot() }
+        slots.withLock { slots in
+            for slot in group { slots.append(slot) }
+        }
+        let unfinished = Atomic(count)
+        let run: @Sendable (Slot, Input) -> Void = { slot, input in
+            slot.finish(job(input))
+            if unfinished.subtract(1, ordering: .acquiringAndReleasing).newValue == 0 { onFinish() }
+        }
         BlockingPool.encoding.submit {
-            let value = job()
-            slot.value.withLock { $0 = value }
-            slot.finished.signal()
-            onFinish()
+            let inputs = prepare()
+            precondition(inputs.count == count && count > 0, "each job needs one input")
+            for (slot, input) in zip(group, inputs).dropFirst() {
+                BlockingPool.encoding.submit { run(slot, input) }
+            }
+            run(group[0], inputs[0])
         }
     }
 

@@ -20,10 +20,6 @@ typedef struct mocra_warc_block {
 // several blocks at once, and do best if the longest come first. False if OpenSSL fails.
 bool mocra_warc_digest_blocks(const mocra_warc_block *blocks, size_t count, uint8_t *digests);
 
-// The same for one block.
-bool mocra_warc_digests(const uint8_t *head, size_t head_length, const uint8_t *body, size_t body_length,
-                        uint8_t *block_digest, uint8_t *payload_digest);
-
 // Writes one gzip member of `heads`, `body` and CRLF CRLF, by copying the deflate stream of `member`. The
 // caller must have decoded `body` from `member`. `out` needs heads_length + member_length +
 // MOCRA_WARC_SPLICE_EXTRA_BYTES.

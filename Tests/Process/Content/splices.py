@@ -5,10 +5,12 @@ import json
 import random
 import struct
 import subprocess
+import threading
 import zlib
 
 import fastwarc
-from Content.sites import Lab, Reply, Site, crawl, links, read_items, run
+import pytest
+from Content.sites import FAST, Lab, Reply, Site, crawl, links, read_items, run, start, wait_until
 from warcio.archiveiterator import ArchiveIterator
 
 HEADER = b"\x1f\x8b\x08\0\0\0\0\0\0\x03"
@@ -41,6 +43,13 @@ def archive(lab: Lab, bodies: dict[str, bytes]) -> tuple[dict[str, bytes], bytes
     pages = {path: Reply(body, headers={"Content-Encoding": "gzip"}) for path, body in bodies.items()}
     site = Site(lab, {**pages, "/": links(*pages)})
     items, _ = crawl(lab, site, "-o", "a.warc.gz", "--no-state")
+    run(lab, "replay", "--warc", "a.warc.gz", "-o", "again.jsonl")
+    again = read_items(lab.directory / "again.jsonl")
+    assert {item["url"].removeprefix(site.url): item for item in again} == items
+    return read_archive(lab, site)
+
+
+def read_archive(lab: Lab, site: Site) -> tuple[dict[str, bytes], bytes]:
     path = lab.directory / "a.warc.gz"
     subprocess.run(["gzip", "-t", path], check=True)
     found = {}
@@ -49,17 +58,15 @@ def archive(lab: Lab, bodies: dict[str, bytes]) -> tuple[dict[str, bytes], bytes
             if record.rec_type == "response":
                 found[record.rec_headers["WARC-Target-URI"]] = record.raw_stream.read()
     with path.open("rb") as file:
-        records = fastwarc.ArchiveIterator(file, record_types=fastwarc.WarcRecordType.response)
+        # It skips a record whose block digest is wrong.
+        records = fastwarc.ArchiveIterator(file, fastwarc.WarcRecordType.response, verify_digests=True)
         assert {record.headers["WARC-Target-URI"]: record.reader.read() for record in records} == found
     stored = path.read_bytes()
     for line in (lab.directory / "a.cdxj").read_text().splitlines():
         entry = json.loads(line.split(" ", 2)[2])
         content = zlib.decompress(stored[int(entry["offset"]) :][: int(entry["length"])], 31)
         assert content.endswith(found[entry["url"]] + b"\r\n\r\n")
-    run(lab, "replay", "--warc", path, "-o", "again.jsonl")
-    again = read_items(lab.directory / "again.jsonl")
-    assert {item["url"].removeprefix(site.url): item for item in again} == items
-    return {path: found[site.url + path] for path in bodies}, stored
+    return {path: found[site.url + path] for path in site.pages if path != "/"}, stored
 
 
 def test_every_block_type_and_bit_offset_is_spliced(lab: Lab) -> None:
@@ -101,3 +108,53 @@ def test_other_gzip_bodies_are_compressed_again(lab: Lab) -> None:
     found, stored = archive(lab, bodies | {"/empty": gzip.compress(b"")})
     assert found == texts | {"/empty": b""}
     assert [path for path, body in bodies.items() if body[100:300] in stored] == []
+
+
+def test_a_chain_of_pages_is_archived_although_no_batch_fills(lab: Lab) -> None:
+    wide = {f"/{number}": Reply(f"<p>{number}" * number) for number in range(100)}
+    chain = {f"/next{number}": links(f"/next{number + 1}") for number in range(50)}
+    site = Site(lab, {"/": links(*wide, "/next0"), **wide, **chain, "/next50": Reply("<p>End")})
+    crawl(lab, site, "-o", "a.warc.gz", "--no-state")
+    found, _ = read_archive(lab, site)
+    assert {path: body.decode() for path, body in found.items()} == {
+        path: reply.body for path, reply in site.pages.items() if path != "/"
+    }
+
+
+@pytest.mark.crash
+def test_spliced_records_survive_kills(lab: Lab) -> None:
+    dice = random.Random(3)
+    kills = 50 if lab.options.full else 2
+    texts = {f"/{number}": page(dice) for number in range(60 * (kills + 1))}
+    coding = {"Content-Encoding": "gzip"}
+    pages = {path: Reply(gzip.compress(text, 1), headers=coding) for path, text in texts.items()}
+    site = Site(lab, {**pages, "/": links(*pages)})
+    # The server answers only so many new URLs, so that no crawl can finish before its kill.
+    served: set[str] = set()
+    allowed, changed = 0, threading.Condition()
+
+    def admit(path: str) -> None:
+        with changed:
+            changed.wait_for(lambda: path in served or len(served) < allowed)
+            served.add(path)
+
+    def allow(count: int) -> None:
+        nonlocal allowed
+        with changed:
+            allowed += count
+            changed.notify_all()
+
+    site.observers.append(lambda request: admit(request.path))
+    lab.callback(allow, len(pages))
+    first = (site.url + "/", *FAST, "-o", "items.jsonl", "-o", "a.warc.gz", "--state", "state")
+    for number in range(kills):
+        allow(dice.randint(40, 60))
+        process = start(lab, "crawl", *(("--resume", "state") if number else first), "--quiet")
+        wait_until("the allowed pages to be requested", lambda: len(served) == allowed)
+        process.kill()
+        process.wait()
+    allow(len(pages))
+    run(lab, "crawl", "--resume", "state")
+    found, stored = read_archive(lab, site)
+    assert found == texts
+    assert [path for path, reply in pages.items() if reply.body[11:500] not in stored] == []
