@@ -1,10 +1,12 @@
 import MocraFastPath
+import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraStore
 
 struct HostIndexTests {
-    private let store = MemoryStore()
+    private var store: any Store = MemoryStore()
     private let hosts = (0..<12).map { "h\($0).test" }
 
     /// Opens the run as a new process does, which builds the index if necessary.
@@ -102,5 +104,28 @@ struct HostIndexTests {
         #expect(try opening().index.isCurrent)
         #expect(try Set(take(99, frontier)) == Set(hosts + ["new.test"]))
         #expect(try frontier.index?.queue(of: frontier.layout.hostKey("new.test"))?.count == 450)
+    }
+
+    @Test mutating func `a node reads an index that a running crawl changes, but no stale one`() async throws
+    {
+        let folder = try TemporaryDirectory(prefix: "mocra-index")
+        defer { withExtendedLifetime(folder) {} }
+        let shared = try SharedStore(dataDirectory: folder.path)
+        store = try RunDirectory(of: "run", in: folder.path).openForWriting(in: shared)
+        let frontier = try await open()
+        try queue(0..<5, on: hosts, frontier)
+        let earlier = try opening()
+        #expect(earlier.index.isReadable)
+
+        try queue(5..<6, on: hosts, frontier)
+        let overtaken = try IndexState(store, earlier.counts, earlier.absent)
+        #expect(overtaken.isReadable)
+
+        frontier.index = nil
+        try queue(6..<7, on: hosts, frontier)
+        let stale = try opening().index
+        #expect(!stale.isReadable)
+        store.close()
+        await shared.close()
     }
 }
