@@ -49,7 +49,8 @@ final class CrawlMetrics: Sendable {
     func watch(_ engine: Engine, state directory: String?) {
         if !engine.configuration.telemetry.metricsEnabled {
             Terminal.printError(
-                "mocra: warning: --metrics has no page counts or timings, since telemetry.metrics_enabled is false"
+                "mocra: warning: --metrics has no page counts or timings, since"
+                    + " telemetry.metrics_enabled is false"
             )
         }
         let isResumed = directory.map(CrawlState.exists) ?? false

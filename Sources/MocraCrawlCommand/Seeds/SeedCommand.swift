@@ -72,6 +72,10 @@ package struct SeedCommand: AsyncParsableCommand {
         if let refusal = plan.seedRefusal {
             throw ExitError(ExitError.wrongUse, "the crawl in \(path) \(refusal)")
         }
+        guard try MoveRecord(in: path) == nil else {
+            throw ExitError(
+                ExitError.wrongUse, "the crawl in \(path) has moved to a node: add URLs through its API")
+        }
         try DataDirectory.unlock(path)
         return plan
     }

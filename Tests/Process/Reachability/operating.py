@@ -10,7 +10,7 @@ import urllib.request
 
 import pytest
 from Reachability.frontier import Web, flat, page
-from Reachability.network import Crawl, Reply, read_items, run, wait_until
+from Reachability.network import FAST, Crawl, Reply, read_items, run, wait_until
 from Reachability.steering import PATIENT, domains, listing
 
 
@@ -59,6 +59,31 @@ def test_added_seeds_widen_the_scope_of_a_running_crawl_and_survive_a_kill(lab):
     assert len(set(web.items())) == len(web.items()) == 1 + 3 * 4
     assert not web.pages("outside.test")
     assert not list((lab.directory / "state/added-seeds").iterdir())
+
+
+def test_an_added_seed_gets_credentials_and_is_stored_encrypted(lab):
+    tokens, finish = {}, threading.Event()
+    lab.callback(finish.set)
+
+    def serve(request):
+        tokens[request.path] = request.headers["Authorization"]
+        if request.path == "/hold":
+            finish.wait(300)
+        return page(request.path, [other.base_url + "/linked"])
+
+    first, added, other = lab.serve(serve), lab.serve(serve, "127.0.0.2"), lab.serve(serve, "127.0.0.2")
+    (lab.directory / "key").write_bytes(bytes(range(32)))
+    settings = ("enabled=true", "kms_provider=local", f"kms_key_id={lab.directory}/key")
+    flags = [f"--set=encryption.{each}" for each in settings] + ["-H", "Authorization: x", "-o", "out.jsonl"]
+    crawl = Crawl(lab, first.base_url + "/hold", *FAST, *PATIENT, *flags, "--state", "state")
+    wait_until("the crawl", lambda: "/hold" in tokens)
+    seed(lab, added.base_url + "/private")
+    wait_until("the seed's link", lambda: "/linked" in tokens)
+    assert (tokens["/private"], tokens["/linked"]) == ("x", None)
+    [copy] = lab.directory.glob("state/added-seeds/*/*.seed-copy")
+    assert b"private" not in copy.read_bytes()
+    finish.set()
+    crawl.finish()
 
 
 def test_seeds_for_an_ended_crawl_wait_for_its_next_start(lab):

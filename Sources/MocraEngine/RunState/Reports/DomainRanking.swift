@@ -11,7 +11,7 @@ struct DomainRanking {
     let scan: Scan
     var bufferedMax: Int = 250_000
 
-    /// Visits the domains from the highest value down, until `visit` returns false. Equal values share a rank.
+    /// Visits the domains from the highest value down, until `visit` returns false. Ties share a rank.
     func forEach(_ visit: (_ rank: Int, DomainSummary) -> Bool) throws(StoreError) {
         var counts: [Double: Int] = [:]
         try scan { summary in
