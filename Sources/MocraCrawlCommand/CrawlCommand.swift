@@ -329,6 +329,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         var options = options
         options.onOutputsRefused = { areOutputsRefused.callback = true }
         var summary: RunSummary
+        state?.setRunning(true)
         do throws(EngineError) {
             summary = try await engine.run(options)
         } catch {
@@ -352,6 +353,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             plan.isFinished = isFinished
             plan.deadLetters = summary.ledger.dead > 0 ? summary.ledger.dead : nil
             try state.write(plan)
+            state.setRunning(summary.outcome == .cancelled)
             // A finished run of a schedule no longer needs the marker that retains its directory.
             if isFinished { unsafe unlink(state.path + Scheduler.suspendedName) }
             if !reporting.quiet { await Self.showWaysOn(summary, plan, state.path) }

@@ -70,6 +70,12 @@ package final class CrawlState {
 
     deinit { close(lock) }
 
+    /// Whether the last crawl here has crashed or failed. Its lock file then has a byte.
+    var wasInterrupted: Bool { lseek(lock, 0, SEEK_END) > 0 }
+
+    /// A failure is ignored, because the mark only keeps a crawl with unfinished outputs from moving.
+    func setRunning(_ isRunning: Bool) { _ = ftruncate(lock, isRunning ? 1 : 0) }
+
     /// The stored plan; nil in a new directory.
     package func plan() throws -> CrawlPlan? {
         guard let plan = try Self.plan(in: path) else { return nil }

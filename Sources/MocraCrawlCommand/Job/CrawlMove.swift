@@ -112,7 +112,9 @@ package final class CrawlMove {
         let spools = names(in: state.path).filter { $0.hasPrefix(SinkContext.spoolPrefix) }
         // In a spool directory, only the parts have numbers.
         let files = spools.flatMap { names(in: "\(state.path)/\($0)") }
-        guard files.contains(where: { $0.contains(where: \.isNumber) }) else { return }
+        guard state.wasInterrupted || files.contains(where: { $0.contains(where: \.isNumber) }) else {
+            return
+        }
         throw .foreign(path: state.path, reason: "its outputs may be unfinished: \(CrawlExport.remedy)")
     }
 

@@ -208,6 +208,7 @@ def test_a_crawl_that_cannot_move_says_why(lab):
     process.kill()
     process.wait()
     origin.release("site")
+    assert "may be unfinished" in move(lab, node, "--delay=20", code=2).stderr
     crawl(lab, "--resume", lab.directory / "state", "--max-time=1s", code=4)
     move(lab, node, "--delay=20", "--max-pages=100")
     assert sorted(row["url"] for row in rows(lab, [node])) == origin.urls(1, pages=7)
