@@ -12,8 +12,8 @@ extension EngineConfiguration {
             "API key with write access. Prefer an environment variable or api_key_file.", isSecret: true),
         ConfigurationKey(
             "api.api_key_file", .optionalText(\.api.apiKeyFile, lengthMax: 4_096),
-            "File with one API key per line, optionally followed by a role (read, or write by default) and"
-                + " by accounts=NAME,NAME."),
+            "File with one API key per line, optionally followed by a role (read, write by default, or jobs)"
+                + " and by accounts=NAME,NAME."),
         ConfigurationKey(
             "api.rate_limit", .number(\.api.rateLimit, 1...1_000_000, .count),
             "Maximum requests/s per client."),

@@ -7,7 +7,7 @@ public struct APIConfiguration: Sendable, Equatable {
     public var port: Int?
     /// A key with full access. `apiKeyFile` is safer.
     public var apiKey: String?
-    /// A file with one key per line, optionally followed by its role: `read`, or `write` by default.
+    /// A file with one key per line, optionally followed by its role: `read`, `write` by default, or `jobs`.
     public var apiKeyFile: String?
     /// Maximum requests per second for each caller.
     public var rateLimit = 100

@@ -82,7 +82,16 @@ package final class CrawlMove {
         try requested.plan.checkResuming(plan)
         try requested.plan.checkResumingList(plan)
         var stored = CrawlJob(plan: plan)
-        for option in stored.options where outputOptions.contains(option.name) { option.clear(in: &stored) }
+        // A node can write to the same prefixes, under the name of its own run.
+        let keepsOutputs =
+            requested.plan.output == nil && plan.outputs.allSatisfy { RemoteFiles.store(for: $0) != nil }
+        for option in stored.options where !keepsOutputs && outputOptions.contains(option.name) {
+            option.clear(in: &stored)
+        }
+        if !keepsOutputs, requested.plan.output == nil {
+            Terminal.printError(
+                "mocra: the crawl's outputs stay here, and the run writes to the node's sinks")
+        }
         let refused = stored.options.compactMap { option in option.refusal.map { (option, $0) } }
         if let (option, reason) = refused.first(where: { essentialOptions.contains($0.0.name) }) {
             throw ExitError(ExitError.wrongUse, "a crawl with \(option.flag) cannot move: \(reason)")

@@ -40,7 +40,7 @@ extension CrawlJob {
             members = try JSONDecoder().decode([String: Member].self, from: Data(bytes))
         } catch {
             throw JobRefusal(
-                "a job is one JSON object, as mocra crawl --print-job prints it\(Self.cause(error))")
+                "a job is one JSON object, as mocra crawl --print-job prints it\(Self.cause(bytes))")
         }
         if let version = members.removeValue(forKey: Self.versionMember),
             version.value != .text("\(Self.version)")
@@ -101,11 +101,13 @@ extension CrawlJob {
         }
     }
 
-    /// Where the JSON is malformed, if the decoder says so.
-    private static func cause(_ error: any Error) -> String {
-        guard case .dataCorrupted(let context)? = error as? DecodingError,
-            let text = (context.underlyingError as NSError?)?.userInfo[NSDebugDescriptionErrorKey] as? String
-        else { return "" }
-        return ": \(text)"
+    /// Where the JSON is malformed, if it is.
+    private static func cause(_ bytes: [UInt8]) -> String {
+        do {
+            _ = try JSONDocument(String(decoding: bytes, as: UTF8.self))
+            return ""
+        } catch {
+            return ": \(error)"
+        }
     }
 }

@@ -100,6 +100,9 @@ extension CrawlCommand {
         } catch {
             throw ExitError(ExitError.wrongUse, "--job \(error)")
         }
+        if let reason = job.plan.files?.directory.flatMap(RemoteFiles.refusal) {
+            throw ExitError(ExitError.wrongUse, "--job \(path): save: \(reason)")
+        }
         var command = self
         command.filePlan = job.plan
         command.urls = job.urls.adding(urls)

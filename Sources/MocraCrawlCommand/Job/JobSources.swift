@@ -23,11 +23,14 @@ extension JobPlace {
     /// The URL with the options of the prefix that it is below.
     fileprivate func allowed(_ url: String, flag: String, or others: [String]) throws(JobRefusal) -> String {
         let places = prefixes.map { $0.prefix { $0 != "?" } }
-        // The store refuses a key with dot segments. Options could name another server or credential.
+        // Options could name another server or credential.
         if !url.utf8.contains(UInt8(ascii: "?")),
             let index = places.firstIndex(where: { url.utf8.starts(with: $0.utf8) })
         {
-            return url + prefixes[index].dropFirst(places[index].count)
+            let resolved = url + prefixes[index].dropFirst(places[index].count)
+            // The store refuses a key with dot segments, which could lead out of the prefix.
+            guard let reason = RemoteFiles.refusal(of: resolved) else { return resolved }
+            throw JobRefusal("\(flag) \(RemoteFiles.place(of: String(url.prefix(200)))): \(reason)")
         }
         let accepted = others + places.map { "\($0)…" }
         throw JobRefusal(
