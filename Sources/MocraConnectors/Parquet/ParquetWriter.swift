@@ -42,7 +42,7 @@ internal import Synchronization
         state = Mutex(State(descriptor: descriptor))
         unsafe mocra_parquet_set_runner(encoder) { count, job, context in
             let jobs = OrderedJobs<Void>()
-            // Each job has its own page, and all return before the runner does.
+            // Each job has its own page, and all of them return before the runner does.
             let address = UInt(bitPattern: context)
             for index in 0..<count {
                 jobs.submit { unsafe job?(UnsafeMutableRawPointer(bitPattern: address), index) }
