@@ -1,7 +1,7 @@
 import MocraFastPath
 
-/// Learns from the pages of a site crawl or an open crawl which URLs are worth less than others, and reports what a user can
-/// do about it.
+/// Learns from the pages of a site crawl or an open crawl which URLs are worth less than others, and reports
+/// what a user can do about it.
 final class PageValueStage: Feature, ResponseStage {
     private let context: RunContext
 
