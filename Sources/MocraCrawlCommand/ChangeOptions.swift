@@ -107,6 +107,7 @@ extension CrawlPlan {
         (plan.content, plan.files, plan.sitemap, plan.followRel) = (content, files, sitemap, followRel)
         plan.select = (select ?? []).sorted()
         plan.detectsLanguage = detectsLanguage
+        plan.writesLinks = writesLinks
         let ignored = ChangePlan(
             ignoredSelectors: changes?.ignoredSelectors?.sorted(), ignoredPatterns: changes?.ignoredPatterns)
         if ignored != ChangePlan() { plan.changes = ignored }
