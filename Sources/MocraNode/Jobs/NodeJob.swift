@@ -1,3 +1,4 @@
+import MocraBrokers
 package import MocraEngine
 
 /// A job of `mocra crawl` in its place on this node. The runs of all jobs have one module name.
@@ -58,5 +59,12 @@ package struct NodeJob: Sendable {
                         + " run and submit it again"))
         }
         try compiler.register(job, in: place, with: engine)
+    }
+}
+
+extension RunRecord {
+    /// Builds the run's engine. That of a job reads all its seeds first, and so gets a thread of its own.
+    func building(_ build: @escaping @Sendable () throws -> Engine) async throws -> Engine {
+        job == nil ? try build() : try await BlockingCall.complete(build)
     }
 }

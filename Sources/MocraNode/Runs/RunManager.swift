@@ -326,7 +326,9 @@ actor RunManager: RunDispatcher {
         publishLater(record.id)
         do {
             try await records.write(table.runs[record.id] ?? record, publishes: false)
-            let engine = try startEngine(for: record)
+            noteSettings(of: record)
+            let engine = try await record.building { [factory] in try factory.engine(for: record) }
+            begin(engine, of: record)
             tracings[record.id] = factory.tracer?.follow(
                 record, engine.events(buffering: RunTracer.eventsMax))
             try await engine.start(options(for: record))
@@ -345,8 +347,7 @@ actor RunManager: RunDispatcher {
         }
     }
 
-    @inline(never) private func startEngine(for record: RunRecord) throws -> Engine {
-        let engine = try engine(for: record)
+    @inline(never) private func begin(_ engine: Engine, of record: RunRecord) {
         engines[record.id] = engine
         if record.isCancelling == true { factory.cancellingRuns.withLock { _ = $0.insert(record.id) } }
         if isStopping || table.isToRest(record.id) { engine.stop() }
@@ -354,7 +355,6 @@ actor RunManager: RunDispatcher {
         pulse.began(
             record, engine, key: record.id, isNew: record.starts <= 1, deadLetters: record.deadLetters)
         log.about(record).info("run \(record.id) \(record.starts > 1 ? "resumed" : "started")")
-        return engine
     }
 
     @inline(never) private func conclude(_ record: RunRecord, _ result: Result<RunSummary, any Error>) async {
@@ -420,8 +420,12 @@ actor RunManager: RunDispatcher {
     /// As `EngineFactory.engine`. The run's record notes which settings apply.
     func engine(for record: RunRecord, sinks: [any Sink]? = nil, scrape: ScrapeModule? = nil) throws -> Engine
     {
-        table.note(record.id, settings: settings.resolve(setup.configuration, .init(record)).entries)
+        noteSettings(of: record)
         return try factory.engine(for: record, sinks: sinks, scrape: scrape)
+    }
+
+    private func noteSettings(of record: RunRecord) {
+        table.note(record.id, settings: settings.resolve(setup.configuration, .init(record)).entries)
     }
 
     func options(for record: RunRecord) -> RunOptions {

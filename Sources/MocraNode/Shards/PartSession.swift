@@ -101,7 +101,8 @@ final class PartSession: Sendable {
             let uploads = sinks.contains { $0 is any UploadingSink || ($0 as? SinkShare)?.receipts != nil }
             hasUploads.store(uploads, ordering: .relaxed)
             context.copyOverrides()
-            let engine = try plan.attach(sinks: sinks, manager.factory)
+            let engine = try await record.building { [plan] in try plan.attach(sinks: sinks, manager.factory)
+            }
             var options = manager.factory.options(for: record)
             options.part = part
             options.partOutput = output
