@@ -76,7 +76,7 @@ def test_members_with_different_suffix_lists_are_reported(lab):
 
     path = lab.directory / "suffixes.dat"
     path.write_text("mall.test\n// ===END ICANN DOMAINS===\n")
-    cluster = Cluster(lab, STEADY_RAFT)
+    cluster = Cluster(lab, STEADY_RAFT | {"modules": [site_module("pages", "http://127.0.0.1:1/")]})
     first, second = cluster.add("first"), cluster.add("second")
     first.environment["MOCRA_PUBLIC_SUFFIX_LIST"] = str(path)
     cluster.start()
