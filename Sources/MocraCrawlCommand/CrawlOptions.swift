@@ -13,7 +13,7 @@ extension CrawlCommand {
         @Flag(
             help: """
                 Fetch exactly the inputs of --from, and write one row for each. Follows redirects to any \
-                host, and reads no links.
+                host, and follows no links.
                 """)
         var list = false
         @Flag(
@@ -30,7 +30,7 @@ extension CrawlCommand {
         var followRel: [String] = []
         @Option(
             help: ArgumentHelp(
-                "Run the modules declared in this TOML or YAML file instead of crawling a URL.",
+                "Run the modules declared in this TOML or YAML file. URLs and --from replace its start.",
                 valueName: "file"))
         var module: String?
     }

@@ -22,6 +22,9 @@ struct RunRecordJSONTests {
         record.task = TaskInput(seeds: ["http://a.test/"])
         (record.figures, record.isCancelling) = (.sample, true)
         (record.isStream, record.figures.backlog) = (true, StreamBacklog(tasks: 2, oldestMs: 3))
+        record.job = StoredJob(plan: "{}", files: ["ranks"], domains: ["a.test"])
+        record.figures.wireBytes = 5
+        record.figures.duplicates = 6
         return record
     }
 

@@ -155,6 +155,8 @@ final class PartSession: Sendable {
     private func totals(_ progress: RunProgress, deadLetters: Int) -> PartTotals {
         var figures = RunFigures(progress)
         figures.ledger.inTransit = part.outbox?.inTransit
+        // Only a job's summary needs these, and they would add JSON to every report.
+        if plan.record.job == nil { (figures.wireBytes, figures.duplicates) = (nil, nil) }
         return PartTotals(figures: figures, deadLetters: deadLetters)
     }
 }

@@ -72,6 +72,8 @@ private struct Remarks: Codable, Equatable {
     var backlog: StreamBacklog?
     var sweepResult: Bool?
     var interruptedWriters: [OutputWriter]?
+    var wireBytes: Int?
+    var duplicates: Int?
 }
 
 extension RowWriter {
@@ -113,7 +115,8 @@ extension RowWriter {
             notices: part.totals?.figures.notices ?? [],
             warnings: part.totals?.figures.warnings, changes: part.totals?.figures.changes,
             backlog: part.totals?.figures.backlog, sweepResult: part.sweepResult,
-            interruptedWriters: part.interruptedWriters)
+            interruptedWriters: part.interruptedWriters, wireBytes: part.totals?.figures.wireBytes,
+            duplicates: part.totals?.figures.duplicates)
         blob(remarks == Remarks() ? [] : Array(try JSONEncoder().encode(remarks)))
     }
 
@@ -172,6 +175,8 @@ extension RowReader {
         part.totals?.figures.warnings = remarks.warnings
         part.totals?.figures.changes = remarks.changes
         part.totals?.figures.backlog = remarks.backlog
+        part.totals?.figures.wireBytes = remarks.wireBytes
+        part.totals?.figures.duplicates = remarks.duplicates
         (part.sweepResult, part.interruptedWriters) = (remarks.sweepResult, remarks.interruptedWriters)
         return part
     }
