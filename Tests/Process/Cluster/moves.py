@@ -10,6 +10,7 @@ import pytest
 from harness import KEY, STEADY_RAFT, Cluster, merged, site_module, wait_until
 from serving import Reply
 from sharding import NATS, sharded, wait_balanced
+from Sinks.s3_servers import Gateway, environment
 from web import Web
 
 FAST = ["--allow-private", "--robots=ignore", "--delay=0", "--disk-reserve=0"]
@@ -158,13 +159,13 @@ def test_a_list_moves_with_its_columns_and_failed_inputs(lab):
     node = start_cluster(lab, 1, STEADY_RAFT).nodes[0]
     run = move(lab, node, "--max-pages=1000", "--detach").stdout.strip()
     assert node.wait_for_run(run)["figures"]["ledger"]["discovered"] == len(urls)
-    assert sorted((row["input_line"], row["name"]) for row in rows(lab, [node])) == [
+    assert sorted((row["input_line"], row["input_columns"]["name"]) for row in rows(lab, [node])) == [
         (number + 2, f"n{number}") for number in range(len(urls))
     ]
     assert len(origin.log) == 30
     is_up.append(True)
     assert node.post(f"/runs/{run}/retry-failed") == {"queued": 1}
-    wait_until("the retried input", lambda: any(row["title"] == "Up" for row in rows(lab, [node])))
+    wait_until("the retried input", lambda: any(row.get("title") == "Up" for row in rows(lab, [node])))
 
 
 @pytest.mark.slow
@@ -189,6 +190,52 @@ def test_a_large_crawl_moves_through_a_lost_node(lab):
     ledger = node.wait_for_run(run, "limited", timeout=240)["figures"]["ledger"]
     assert (ledger["discovered"], ledger["done"]) == (120 * 1001, 400), ledger
     assert not set(served[:120]) & set(served[120:])
+
+
+@pytest.mark.slow
+@pytest.mark.sinks
+def test_a_crawl_moves_with_its_sitemaps_and_block_list_from_one_prefix_to_another(lab, monkeypatch):
+    gateway, served = Gateway(lab), []
+    bucket, variables = gateway.store.bucket(), environment(gateway.endpoint)
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+
+    def page(request):
+        served.append(request.path)
+        if request.path == "/sitemap.xml":
+            entries = "".join(f"<url><loc>{site.base_url}/{number}</loc></url>" for number in range(20))
+            return Reply(f"<urlset>{entries}</urlset>", "application/xml")
+        return Reply(status=404) if request.path == "/robots.txt" else Reply(f'<a href="{blocked}">link</a>')
+
+    origin, site = lab.origin(), lab.serve(page)
+    blocked = origin.url(1)
+    (lab.directory / "blocks.txt").write_text("127.0.1.1\n")
+    options = [
+        "--sitemap",
+        "--allow-host=127.0.1.1",
+        "--block-list",
+        lab.directory / "blocks.txt",
+        "--loops=2",
+    ]
+    outputs = ["-o", f"s3://{bucket}/old/items.jsonl", "-o", f"s3://{bucket}/old/pages.warc.gz"]
+    crawl(
+        lab,
+        site.base_url,
+        *options,
+        *outputs,
+        *FAST,
+        "--state",
+        lab.directory / "state",
+        "--max-pages=9",
+        code=4,
+    )
+    node = start_node(lab, {"jobs": {"prefixes": [f"s3://{bucket}/new/"]}})
+    done = move(lab, node, "-o", f"s3://{bucket}/new/items.jsonl", "--max-pages=100", "--detach")
+    assert "--loops stays behind" in done.stderr
+    node.wait_for_run(done.stdout.strip())
+    pages = [path for path in served if path != "/robots.txt"]
+    assert len(pages) == len(set(pages)) == 22 and not origin.log
+    assert len(gateway.store.items(bucket, "new/")) == 22 - 8
 
 
 def test_a_crawl_that_cannot_move_says_why(lab):
