@@ -34,7 +34,7 @@ MARKS = {URL_MARK, COOKIE_MARK, ITEM_MARK}
 # The exit codes for wrong usage and for storage errors.
 USAGE, STORAGE = 2, 5
 # Files that hold only hashes, counters, a random id or a wrapped key.
-UNENCRYPTED = re.compile(r"/(mocra-key\.json|directory-id|leases(/.*)?|LOG(\.old\.\d+)?|batches-\d+)$")
+UNENCRYPTED = re.compile(r"/(mocra-key\.json|directory-id|lock|leases(/.*)?|LOG(\.old\.\d+)?|batches-\d+)$")
 MAGICS = (b"\x89mocraF1", b"\x89mocraS1")
 
 
