@@ -45,8 +45,17 @@ extension CrawlWarning {
         return CrawlWarning(
             code: "seeds_unread", count: count,
             cause: "the crawl stopped before the end of its seed list, and the ledger omits the unread seeds",
-            remedy: directory.map { "resume with `mocra crawl --resume \($0)`\(limit)" }
+            remedy: directory.map { resumption(of: $0, limit: limit) }
                 ?? "crawl again without --no-state, so that you can resume")
+    }
+
+    /// A node keeps each run in `runs/ID`, which the command refuses to resume.
+    private static func resumption(of directory: String, limit: String) -> String {
+        let names = directory.split(separator: "/").suffix(2)
+        guard names.first == "runs", let run = names.last.flatMap({ UUIDv7(String($0)) }) else {
+            return "resume with `mocra crawl --resume \(directory)`\(limit)"
+        }
+        return "raise the run's limit if it has reached one, and run `mocra runs \(run) --resume`"
     }
 
     /// A host name may contain shell syntax, which must not end up in a suggested command.

@@ -89,6 +89,9 @@ def check_move(lab, nodes):
     assert sorted(row["url"] for row in rows(lab, nodes)) == web.urls()
     ledger = nodes[0].run(run)["figures"]["ledger"]
     assert ledger["discovered"] == ledger["done"] == 120, ledger
+    for hit in (web.log[0], max(web.log[:40], key=lambda hit: hit.page)):
+        (found,) = nodes[0].get(f"/why?url={web.url(hit.host, hit.page)}")["runs"]
+        assert ("a seed URL" in found["texts"][0]) == (hit.page == 0), found
     weights = {each["domain"]: each["weight"] for each in nodes[0].get(f"/runs/{run}/domains")["domains"]}
     assert weights[web.addresses[0]] > 2 * weights[web.addresses[23]], weights
 

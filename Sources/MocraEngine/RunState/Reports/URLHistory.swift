@@ -38,7 +38,8 @@ package struct URLHistory: Sendable {
         for (index, page) in referrers.pages.enumerated() {
             lines.append("  \(index == 0 ? "found on" : "which was found on") \(HumanText.printable(page))")
         }
-        if referrers.reachesSeed {
+        // The log of a crawl that has moved to a node stays behind.
+        if referrers.reachesSeed, depth == 0 || !referrers.pages.isEmpty {
             if referrers.pages.isEmpty { lines.append("  a seed URL") }
         } else if referrers.isFull {
             lines.append("  earlier referring pages are not shown")
