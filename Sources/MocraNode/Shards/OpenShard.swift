@@ -352,7 +352,7 @@ actor OpenShard {
 
     /// The earlier owners whose disks have output of the run that no other node has written again.
     nonisolated func lostWriters(of id: String) -> [OutputWriter] {
-        let all = writers.interruptions(of: id).map(\.writer)
+        let all = writers.interruptions(of: id).map(\.writer).filter { $0.disk != context.disk }
         guard !all.isEmpty, let view = store.view(of: id),
             let run = context.client.replica.read({ $0.runs[id] }), run.recordsOutputPages,
             let record = context.plan(of: id, { RunRecord(run) })?.record

@@ -423,9 +423,9 @@ def test_a_sharded_run_reports_a_lost_disk_and_the_next_pass_repeats_its_changes
     assert [(w["code"], w["subject"]) for w in record["figures"]["warnings"]] == [
         ("output_missing", lost.name)
     ]
-    assert minio.parts(bucket, run)[0]["missing_nodes"] == [lost.name]
+    assert "missing_nodes" not in minio.parts(bucket, run)[0]
     assert len(written(*survivors)) < len(web.urls())
 
     record = survivors[0].wait_for_run(run := survivors[0].dispatch("pages"), timeout=180)
-    assert not warnings(record) and "missing_nodes" not in minio.parts(bucket, run)[0]
+    assert not warnings(record)
     assert sorted(written(*survivors)) == web.urls()

@@ -19,6 +19,8 @@ struct ArchiveRefetch: Sendable {
     private static let hostsMax: Int = 64
     /// The pauses between the attempts at one page.
     private static let retryPausesMs: [Int] = [1_000, 5_000, 25_000]
+    /// The longest Retry-After or backoff of a host that an attempt waits for.
+    private static let blockMsMax: Int = 600_000
     /// After this many pages in a row have failed, the rest of their host's batch is given up.
     private static let failuresMax: Int = 3
 
@@ -133,8 +135,11 @@ struct ArchiveRefetch: Sendable {
             guard let pauseMs = lane.reachability.outage == nil ? pausesMs.popFirst() : 1_000 else {
                 return outcome
             }
+            let host = lane.frontier.hostIndex(of: candidate.url)
+            let blockMs = LoopInstant.now().milliseconds(to: lane.frontier.hosts[host].politeness.blockEnd)
+            let waitMs = blockMs <= Self.blockMsMax ? max(pauseMs, blockMs) : pauseMs
             // A cancelled task has a lane that is stopping, which ends the loop.
-            try? await Task.sleep(for: .milliseconds(pauseMs))
+            try? await Task.sleep(for: .milliseconds(waitMs))
         }
         return .interrupted
     }
