@@ -162,7 +162,7 @@ extension CrawlCommand {
         @Flag(
             help: """
                 With --resume, fetch the URLs again that failed for a transient reason, such as a timeout or \
-                an unreadable robots.txt.
+                an unreadable robots.txt, and a list's inputs that a budget or a block refused.
                 """)
         var retryFailed = false
         @Flag(help: "Run in memory. The crawl cannot be resumed after a crash.")
