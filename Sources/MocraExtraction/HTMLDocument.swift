@@ -31,6 +31,9 @@ internal import Synchronization
     public let url: WebURL
     private let text: UnsafeMutableBufferPointer<UInt8>
     let tree: UnsafeMutablePointer<mocra_html_tree>
+    /// What `HTMLExtractor` would read of the page. Incomplete unless it was asked for.
+    let linkTokens: mocra_html_link_tokens
+    let syntax: MarkupSyntax
     private let state: Mutex<State>
     /// Built on the first XPath query.
     let xpathTree = Mutex<XPathTree?>(nil)
@@ -43,7 +46,6 @@ internal import Synchronization
     private let selections = SearchMemory<String, [(number: UInt32, value: Range<UInt32>?)]>()
     package let queryEncoding: URLQueryEncoding
     let faults: ExtractionFaults
-    package let isXML: Bool
     /// The result of `contentSelection`, which both the content and a recrawl's comparison need.
     let mainContent = Mutex<ContentSelection?>(nil)
 
@@ -58,8 +60,11 @@ internal import Synchronization
     }
 
     /// A response body, which may be HTML or XML.
+    ///
+    /// - Parameter recordsLinks: Whether `HTMLExtractor.scan` is to get the page's links from the document.
     package convenience init(
-        _ bytes: RawSpan, url: WebURL, contentType: ContentType?, faults: ExtractionFaults
+        _ bytes: RawSpan, url: WebURL, contentType: ContentType?, faults: ExtractionFaults,
+        recordsLinks: Bool = false
     ) {
         var syntax = MarkupSyntax.html
         var entities: XMLEntities?
@@ -70,7 +75,7 @@ internal import Synchronization
             guard let entities else { return unsafe (Self.copy(text), encoding) }
             return unsafe (Self.copy(entities.text), encoding)
         }
-        unsafe self.init(copy, url, queryEncoding, syntax, faults)
+        unsafe self.init(copy, url, queryEncoding, syntax, faults, recordsLinks: recordsLinks)
         if entities?.isComplete == false {
             faults.warn(
                 CrawlWarning(
@@ -107,19 +112,26 @@ internal import Synchronization
 
     private init(
         _ text: UnsafeMutableBufferPointer<UInt8>, _ url: WebURL, _ queryEncoding: URLQueryEncoding,
-        _ syntax: MarkupSyntax, _ faults: ExtractionFaults
+        _ syntax: MarkupSyntax, _ faults: ExtractionFaults, recordsLinks: Bool = false
     ) {
-        isXML = syntax == .xml
+        self.syntax = syntax
         textBytesLeft = Atomic(64 << 20 + 64 * text.count)
         self.url = url
         self.faults = faults
         unsafe self.text = text
         self.queryEncoding = queryEncoding
         unsafe tree = .allocate(capacity: 1)
+        var links = unsafe mocra_html_link_tokens()
+        let data = text.baseAddress
         let result =
-            unsafe syntax == .xml
-            ? mocra_html_tree_init_xml(tree, text.baseAddress, text.count)
-            : mocra_html_tree_init(tree, text.baseAddress, text.count, syntax == .xhtml)
+            if syntax == .xml {
+                unsafe mocra_html_tree_init_xml(tree, data, text.count)
+            } else if recordsLinks {
+                unsafe mocra_html_tree_init_with_links(tree, data, text.count, syntax == .xhtml, &links)
+            } else {
+                unsafe mocra_html_tree_init(tree, data, text.count, syntax == .xhtml)
+            }
+        unsafe linkTokens = links
         precondition(result == 0, "no memory for a page of \(text.count) bytes")
         var search = unsafe mocra_html_search()
         unsafe mocra_html_search_init(&search, tree)
@@ -128,6 +140,8 @@ internal import Synchronization
 
     deinit {
         state.withLock { unsafe mocra_html_search_free(&$0.search) }
+        var links = unsafe linkTokens
+        unsafe mocra_html_link_tokens_free(&links)
         unsafe mocra_html_tree_free(tree)
         unsafe tree.deallocate()
         unsafe text.deallocate()
@@ -139,6 +153,8 @@ internal import Synchronization
 
     /// As above, with a compiled selector.
     public func css(_ selector: HTMLSelector) -> HTMLSelection { css(selector, within: 0) }
+
+    package var isXML: Bool { syntax == .xml }
 
     /// The first error of a query on this page, or nil.
     public var fault: ExtractionError? { faults.fault }

@@ -36,6 +36,21 @@ package enum HTMLExtractor {
         builder(of: bytes, charset: charset, isXML: isXML, limits: limits).finish(documentURL: documentURL)
     }
 
+    /// The same result without another pass over the page. Nil unless the document has recorded its links.
+    package static func scan(_ document: HTMLDocument, isXML: Bool) -> PageScan? {
+        defer { withExtendedLifetime(document) {} }
+        let recorded = unsafe document.linkTokens
+        guard unsafe recorded.is_complete, document.syntax == (isXML ? .xhtml : .html),
+            let data = unsafe document.tree.pointee.data
+        else { return nil }
+        var builder = PageFactsBuilder(limits: ExtractionLimits(), queryEncoding: document.queryEncoding)
+        var page = HTMLPage(isXML: isXML, readsLinks: true)
+        for index in unsafe 0..<Int(recorded.count) {
+            unsafe page.take(recorded.tokens[index], data, &builder)
+        }
+        return builder.finish(documentURL: document.url)
+    }
+
     /// The page's title and robots directives, without the cost of its links.
     package static func heading(
         of bytes: RawSpan, charset: String?, isXML: Bool
@@ -85,22 +100,30 @@ private struct HTMLPage {
         var anchor = HTMLLinkAttributes()
         while true {
             while !builder.isTitleOpen, unsafe mocra_html_reader_skip_to_anchor(&reader, &anchor.found) {
-                unsafe refer(.a, MOCRA_HTML_WITH_HREF, anchor, data, &builder)
+                if readsLinks { unsafe refer(.a, MOCRA_HTML_WITH_HREF, anchor, data, &builder) }
             }
             unsafe mocra_html_reader_next(&reader, &token, &element, &isForeign)
-            switch token.kind {
-            case MOCRA_HTML_END: return
-            case MOCRA_HTML_START_TAG:
-                if element != MOCRA_HTML_OTHER, unsafe reader.templates == 0 {
-                    unsafe started(element, token, data, isForeign: isForeign, &builder)
-                }
-            case MOCRA_HTML_END_TAG:
-                if element == MOCRA_HTML_TITLE, !isForeign { builder.titleClosed() }
-            case MOCRA_HTML_TEXT where builder.isTitleOpen:
-                unsafe scratch.decode(data, token.content, token.form)
-                builder.text(scratch.span)
-            default: break
-            }
+            if token.kind == MOCRA_HTML_END { return }
+            if token.kind == MOCRA_HTML_START_TAG, unsafe reader.templates > 0 { continue }
+            unsafe take(
+                mocra_html_link_token(token: token, element: element, is_foreign: isForeign), data, &builder)
+        }
+    }
+
+    /// Handles any token but a start tag in a template. link_tokens.c must record all that have an effect.
+    @inline(__always)
+    mutating func take(
+        _ read: mocra_html_link_token, _ data: UnsafePointer<UInt8>, _ builder: inout PageFactsBuilder
+    ) {
+        switch read.token.kind {
+        case MOCRA_HTML_START_TAG where read.element != MOCRA_HTML_OTHER:
+            unsafe started(read.element, read.token, data, isForeign: read.is_foreign, &builder)
+        case MOCRA_HTML_END_TAG:
+            if read.element == MOCRA_HTML_TITLE, !read.is_foreign { builder.titleClosed() }
+        case MOCRA_HTML_TEXT where builder.isTitleOpen:
+            unsafe scratch.decode(data, read.token.content, read.token.form)
+            builder.text(scratch.span)
+        default: break
         }
     }
 
@@ -111,6 +134,8 @@ private struct HTMLPage {
         var found: HTMLLinkAttributes { unsafe HTMLLinkAttributes(token, data) }
         switch element {
         case MOCRA_HTML_TITLE where !isForeign: builder.titleOpened()
+        case MOCRA_HTML_META where !isForeign: unsafe meta(found, data, &builder)
+        case _ where !readsLinks: break
         case MOCRA_HTML_A where isForeign:
             unsafe refer(.a, MOCRA_HTML_WITH_HREF, or: MOCRA_HTML_WITH_XLINK_HREF, found, data, &builder)
         case MOCRA_HTML_A: unsafe refer(.a, MOCRA_HTML_WITH_HREF, found, data, &builder)
@@ -120,15 +145,8 @@ private struct HTMLPage {
         case MOCRA_HTML_IFRAME: unsafe refer(.iframe, MOCRA_HTML_WITH_SRC, found, data, &builder)
         case MOCRA_HTML_FRAME: unsafe refer(.frame, MOCRA_HTML_WITH_SRC, found, data, &builder)
         case MOCRA_HTML_LINK:
-            unsafe with(token, data, MOCRA_HTML_WITH_REL, MOCRA_HTML_WITH_HREF, &builder) {
+            unsafe with(found, data, MOCRA_HTML_WITH_REL, MOCRA_HTML_WITH_HREF, &builder) {
                 $0.link(rel: $1, href: $2)
-            }
-        case MOCRA_HTML_META:
-            unsafe with(token, data, MOCRA_HTML_WITH_HTTP_EQUIV, MOCRA_HTML_WITH_CONTENT, &builder) {
-                $0.meta(httpEquiv: $1, content: $2)
-            }
-            unsafe with(token, data, MOCRA_HTML_WITH_NAME, MOCRA_HTML_WITH_CONTENT, &builder) {
-                $0.meta(name: $1, content: $2)
             }
         case MOCRA_HTML_BASE:
             guard let href = found[MOCRA_HTML_WITH_HREF] else { return }
@@ -138,12 +156,23 @@ private struct HTMLPage {
         }
     }
 
+    private mutating func meta(
+        _ found: HTMLLinkAttributes, _ data: UnsafePointer<UInt8>, _ builder: inout PageFactsBuilder
+    ) {
+        unsafe with(found, data, MOCRA_HTML_WITH_HTTP_EQUIV, MOCRA_HTML_WITH_CONTENT, &builder) {
+            $0.meta(httpEquiv: $1, content: $2)
+        }
+        unsafe with(found, data, MOCRA_HTML_WITH_NAME, MOCRA_HTML_WITH_CONTENT, &builder) {
+            $0.meta(name: $1, content: $2)
+        }
+    }
+
     private mutating func refer(
         _ kind: PageLink.Kind, _ attribute: mocra_html_link_attribute,
         or other: mocra_html_link_attribute? = nil, _ found: HTMLLinkAttributes,
         _ data: UnsafePointer<UInt8>, _ builder: inout PageFactsBuilder
     ) {
-        guard readsLinks, let url = found[attribute] ?? other.flatMap({ found[$0] }) else { return }
+        guard let url = found[attribute] ?? other.flatMap({ found[$0] }) else { return }
         let written = unsafe UnsafeBufferPointer(
             start: data + Int(url.start), count: Int(url.end - url.start))
         if found[MOCRA_HTML_WITH_REL] == nil,
@@ -161,11 +190,10 @@ private struct HTMLPage {
 
     /// Calls `body` with both attributes if the tag has both.
     private mutating func with(
-        _ token: mocra_html_token, _ data: UnsafePointer<UInt8>, _ first: mocra_html_link_attribute,
+        _ found: HTMLLinkAttributes, _ data: UnsafePointer<UInt8>, _ first: mocra_html_link_attribute,
         _ second: mocra_html_link_attribute, _ builder: inout PageFactsBuilder,
         _ body: (inout PageFactsBuilder, Span<UInt8>, Span<UInt8>) -> Void
     ) {
-        let found = unsafe HTMLLinkAttributes(token, data)
         guard let one = found[first], let other = found[second] else { return }
         unsafe scratch.decode(data, one, MOCRA_HTML_FORM_ATTRIBUTE)
         unsafe otherScratch.decode(data, other, MOCRA_HTML_FORM_ATTRIBUTE)

@@ -23,6 +23,9 @@ public struct Response: ~Copyable, Sendable {
     /// Why its URL fails despite the response, as in a redirect loop; nil otherwise.
     public package(set) var failure: FetchFailure?
 
+    /// Whether its step will use `document`. The pass that builds it then also finds the title and links.
+    package var expectsTree: Bool = false
+
     package let download: Download
     package let facts = FactsMemory()
     private let robotsPolicy: PageRobotsPolicy
@@ -46,6 +49,7 @@ public struct Response: ~Copyable, Sendable {
         self.init(
             Download(answer), pending: pending, depth: other.depth, fetchMs: other.fetchMs,
             fetchedAt: other.fetchedAt, robotsPolicy: other.robotsPolicy)
+        expectsTree = other.expectsTree
     }
 }
 
@@ -131,8 +135,12 @@ extension Response {
             }
             return PageScan(summary: PageFacts(baseURL: url), links: PageLinks(base: url))
         }
+        let isXML = type?.isXHTML ?? false
+        let built = facts.searched.withLock { $0.html }
+        let tree = expectsTree ? document : built
+        if let tree, let scan = HTMLExtractor.scan(tree, isXML: isXML) { return scan }
         return withBody { body in
-            HTMLExtractor.scan(body, documentURL: url, charset: type?.charset, isXML: type?.isXHTML ?? false)
+            HTMLExtractor.scan(body, documentURL: url, charset: type?.charset, isXML: isXML)
         }
     }
 
@@ -199,7 +207,7 @@ extension Response {
             let type = contentType
             return withBody {
                 HTMLDocument(
-                    $0, url: url, contentType: type, faults: facts.faults)
+                    $0, url: url, contentType: type, faults: facts.faults, recordsLinks: !facts.isScanned)
             }
         }
     }
@@ -240,6 +248,9 @@ package final class FactsMemory: Sendable {
     private let memory = Mutex<PageFacts?>(nil)
     private let scanned = Mutex<PageScan?>(nil)
     let searched = Mutex(Searched())
+
+    /// Whether a pass has found the page's links, or its heading in their place.
+    var isScanned: Bool { scanned.withLock { $0 != nil } || searched.withLock { $0.heading != nil } }
 
     /// Returns the cached facts, computing them on first use. `compute` runs outside the lock, so concurrent
     /// callers may compute the same value twice.

@@ -5,9 +5,11 @@ import Testing
 
 /// What the extraction tests share.
 enum Extraction {
-    /// The facts of a page at `https://site.example/dir/page.html`.
+    static let url: String = "https://site.example/dir/page.html"
+
+    /// The facts of a page, by default at `url`.
     static func facts(
-        _ bytes: [UInt8], at url: String = "https://site.example/dir/page.html", charset: String? = nil,
+        _ bytes: [UInt8], at url: String = Extraction.url, charset: String? = nil,
         limits: ExtractionLimits = ExtractionLimits()
     ) throws -> PageFacts {
         let documentURL = try WebURL(url, base: nil)
@@ -16,6 +18,16 @@ enum Extraction {
     }
 
     static func facts(_ html: String) throws -> PageFacts { try facts(Array(html.utf8)) }
+
+    /// The facts that were recorded while the page's tree was built.
+    static func recorded(_ html: String, isXML: Bool = false) throws -> PageFacts? {
+        let bytes = Array(html.utf8)
+        let document = unsafe HTMLDocument(
+            bytes.span.bytes, url: try WebURL(url),
+            contentType: ContentType.parse(isXML ? "application/xhtml+xml" : "text/html"),
+            faults: ExtractionFaults(), recordsLinks: true)
+        return HTMLExtractor.scan(document, isXML: isXML)?.facts
+    }
 
     /// The links as `kind href`, with ` nofollow` where that is set.
     static func links(_ html: String) throws -> [String] {
@@ -249,6 +261,34 @@ enum Extraction {
         #expect(title.utf8.count <= bytesMax)
         #expect(title.utf8.count + 4 > bytesMax)
         #expect(text.hasPrefix(title))
+    }
+
+    @Test(
+        "a tree records the links and title that a separate pass finds",
+        arguments: elements + attributes + broken + bases + refreshes, [false, true])
+    func recordsLinks(_ row: Row, isXML: Bool) throws {
+        let html = "<title>a &amp; b</title><meta name=robots content=noindex>" + row.html
+        guard let recorded = try Extraction.recorded(html, isXML: isXML) else { return }
+        let bytes = Array(html.utf8)
+        let read = unsafe HTMLExtractor.facts(
+            of: bytes.span.bytes, documentURL: try WebURL(Extraction.url), charset: nil, isXML: isXML)
+        #expect(recorded.links == read.links)
+        #expect(recorded.title == read.title)
+        #expect(recorded.robots == read.robots)
+        #expect(recorded.baseURL == read.baseURL)
+        #expect(recorded.skippedLinks == read.skippedLinks)
+    }
+
+    @Test("recorded links are in source order, although the tree moves and copies elements")
+    func recordsSourceOrder() throws {
+        let html = "<table><tr><td><a href=/1></td></tr><a href=/2></table><p><a href=/3>x<p>y"
+        let links = try #require(try Extraction.recorded(html)).links
+        #expect(links.map(\.url.href) == (1...3).map { "https://site.example/\($0)" })
+    }
+
+    @Test("a tree that tokenizes a page differently records nothing")
+    func recordsNothingAfterDisagreement() throws {
+        #expect(try Extraction.recorded("<frameset><script><frame src=x></script>") == nil)
     }
 
     @Test("the base URL comes from the base element, or else is the page's URL")

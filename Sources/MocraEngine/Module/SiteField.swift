@@ -60,6 +60,8 @@ public struct SiteField: Sendable {
         return SiteFieldValue(name: name, takesAll: takesAll, values: values)
     }
 
+    var readsMarkup: Bool { expression.readsMarkup }
+
     private func applies(to page: borrowing Response) -> Bool {
         let type = page.contentType
         switch expression.steps[0] {
@@ -70,6 +72,10 @@ public struct SiteField: Sendable {
         case .header, .rel, .chain: return true
         }
     }
+}
+
+extension SitePage {
+    var readsTree: Bool { features?.content != nil || fields.contains(where: \.readsMarkup) }
 }
 
 /// The extracted value of a `SiteField`.

@@ -44,6 +44,7 @@ struct PageProcessor: Sendable {
         if let verdict = policy.apply(to: &response, attempt, on: lane) { return verdict }
         switch attempt.decision {
         case .parse:
+            response.expectsTree = context.modules[attempt.module].nodes[attempt.page.nodeIndex].readsTree
             if let verdict = await stages.run(stages.document, &response, attempt) { return verdict }
             // A stage may find that the document itself redirects.
             guard case .redirect = attempt.decision else { break }
