@@ -413,7 +413,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         if summary.outcome == .completed, plan.isList == true,
             hasRefusals || summary.errors.keys.contains(where: \.isTransient), await hasFailedURLs(in: path)
         {
-            let what = hasRefusals ? "after you raise the budget or lift the block" : "transient failures"
+            let what = hasRefusals ? "failed, blocked and over-budget inputs" : "transient failures"
             Terminal.printError("retry \(what): mocra crawl --resume \(path) --retry-failed")
         }
         if summary.ledger.dead > 0 {

@@ -70,6 +70,19 @@ def test_ranks_weigh_the_domains_of_only_an_open_module(lab):
     assert len(set(weights("").values())) == 1
 
 
+def test_the_ranks_of_every_module_count(lab):
+    web = Web(lab, ["a.test", "b.test", "c.test"], flat(1))
+    write(lab, "one.csv", f"rank,url\n1,{web.url('a.test')}\n")
+    write(lab, "two.csv", f"rank,url\n1000,{web.url('c.test')}\n1,{web.url('b.test')}\n")
+    text = "".join(
+        f'[[modules]]\nname = "{name}"\nstart = [{{ from = "{name}.csv" }}]\noptions.hosts = ["*"]\n{STEP}'
+        for name in ("one", "two")
+    )
+    web.crawl("--module", write(lab, "m.toml", text), "--state=state")
+    weights = {name: each["weight"] for name, each in listing(lab).items()}
+    assert weights["a.test"] == weights["b.test"] > 100 > weights["c.test"], weights
+
+
 @pytest.mark.variants
 def test_only_an_open_module_merges_mirrors(lab):
     def serve(host, path):

@@ -19,6 +19,14 @@ package struct DomainRanks: Sendable, Equatable {
 
     package init() {}
 
+    /// The ranks of several lists. Nil without any.
+    init?(merging lists: [DomainRanks]) {
+        guard let first = lists.first else { return nil }
+        self = first
+        for entry in lists.dropFirst().flatMap(\.entries) { append(entry) }
+        if lists.count > 1 { sort() }
+    }
+
     package var isEmpty: Bool { entries.isEmpty }
 
     /// Records a seed's rank. A domain gets the best rank of its URLs. Call `sort` after the last seed.

@@ -123,7 +123,8 @@ struct ModuleNumbers: Sendable {
         guard let position = positions[number] else {
             throw RowError(
                 reason: "work for step \"\(pairs[number].node)\" of module \"\(pairs[number].module)\", which"
-                    + " is not registered", offset: 0)
+                    + " is not registered (if it was removed or renamed, the store is intact: put it back)",
+                offset: 0)
         }
         return position
     }

@@ -81,7 +81,7 @@ final class RunPoliteness: Sendable {
         let isOpen = modules.contains(where: \.isOpenCrawl)
         // A module has its ranks in every run, so they are not stored.
         let ranked = modules.filter { $0.isOpenCrawl || $0.listsPages }
-        let ranks = ranks ?? ranked.compactMap(\.taskRules.domainRanks).first
+        let ranks = ranks ?? DomainRanks(merging: ranked.compactMap(\.taskRules.domainRanks))
         guard isOpen || ranks != nil, options.standing == nil, configuration.frontier.maxDepth != 0 else {
             return nil
         }
