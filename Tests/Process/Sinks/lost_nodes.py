@@ -2,13 +2,15 @@
 
 import collections
 import io
+import itertools
 import json
 import re
 import time
 
 import pyarrow.parquet
 import pytest
-from harness import Cluster, Config, Lab, Node, wait_until
+import serving
+from harness import Cluster, Config, Lab, Node, site_module, wait_until
 from sharding import NATS, STOPPED, sharded, wait_balanced
 from Sinks.s3_servers import Call, Gateway, MinIO, Reply, Store, environment
 from web import Web
@@ -31,6 +33,12 @@ def start(lab: Lab, size: int, endpoint: str, config: Config) -> Cluster:
 def s3_sinks(bucket: str, archive: str = "") -> list[Config]:
     keys = [f"{{run}}/warc/pages.warc{archive}", "{run}/items/items.parquet"]
     return [{"type": "s3", "url": f"s3://{bucket}/{key}"} for key in keys]
+
+
+def posting_module(web: Web) -> Config:
+    module = web.module("posts")
+    module["nodes"][0]["request"] = {"method": "POST"}
+    return module
 
 
 def archived(store: Store, bucket: str, run: str) -> list[str]:
@@ -57,9 +65,8 @@ def busiest(cluster: Cluster) -> Node:
 
 def test_a_lost_nodes_pages_are_archived_again_and_its_posts_reported(lab: Lab) -> None:
     minio, web, forms = MinIO(lab), Web(lab, hosts=12, pages=25), Web(lab, 12, 25, network="127.2")
-    bucket, posting = minio.bucket(), forms.module("posts")
-    posting["nodes"][0]["request"] = {"method": "POST"}
-    cluster = start(lab, 3, minio.endpoint, {"modules": [web.module(), posting], "sinks": s3_sinks(bucket)})
+    bucket, modules = minio.bucket(), [web.module(), posting_module(forms)]
+    cluster = start(lab, 3, minio.endpoint, {"modules": modules, "sinks": s3_sinks(bucket)})
     run, posts = cluster.nodes[0].dispatch("pages"), cluster.nodes[0].dispatch("posts")
     wait_until("a third of the pages", lambda: min(len(web.log), len(forms.log)) > 100)
     lost = busiest(cluster)
@@ -98,6 +105,49 @@ def test_used_budgets_do_not_keep_lost_pages_out_of_the_archive(lab: Lab) -> Non
     items = rows(minio, bucket, run)
     assert len(items) == figures["ledger"]["done"] == 200, figures
     assert set(items) <= set(archived(minio, bucket, run))
+
+
+def test_lost_revisits_are_replaced_politely_and_a_page_that_is_gone_is_reported(lab: Lab) -> None:
+    requests: list[serving.Request] = []
+    gone: set[str] = set()
+
+    def page(request: serving.Request) -> serving.Reply:
+        if request.path == "/robots.txt":
+            return serving.Reply("User-agent: *\nCrawl-delay: 1\n", "text/plain")
+        requests.append(request)
+        if request.headers["If-None-Match"]:
+            return serving.Reply(status=304)
+        if request.url in gone:
+            return serving.Reply(status=404)
+        links = "".join(f'<a href="/{number}">link</a>' for number in range(6))
+        return serving.Reply(f"<h1>{'The same page. ' * 100}</h1>{links}", headers={"ETag": '"1"'})
+
+    minio, sites = MinIO(lab), [lab.serve(page, f"127.3.0.{number}").base_url for number in range(1, 13)]
+    bucket, urls = minio.bucket(), {f"{site}/{number}" for site in sites for number in range(6)}
+    module = site_module("pages", *(f"{site}/0" for site in sites), changes=True)
+    config = {"modules": [module], "sinks": s3_sinks(bucket)[:1], "politeness": {"robots": "obey"}}
+    cluster = start(lab, 3, minio.endpoint, config)
+    cluster.nodes[0].wait_for_run(cluster.nodes[0].dispatch("pages"))
+    gone.update(f"{site}/0" for site in sites)
+    requests.clear()
+    run = cluster.nodes[0].dispatch("pages")
+    wait_until("most pages", lambda: len(requests) > 48)
+    lost = busiest(cluster)
+    lost.wipe()
+    survivor = cluster.others(lost)[0]
+    wait_until("the warning", lambda: "archive_pending" in str(warnings(survivor, run)))
+    survivor.wait_for_run(run, timeout=180)
+
+    missing = urls - set(archived(minio, bucket, run))
+    assert missing and missing <= gone
+    found = [(w["code"], w["count"]) for w in warnings(survivor, run)]
+    assert found == [("archive_incomplete", len(missing))]
+    parts = [part.decode() for part in minio.parts(bucket, f"{run}/warc/")[1].values()]
+    originals = [(part, name) for part in parts for name in re.findall(r"WARC-Refers-To: (\S+)", part)]
+    assert originals and all(f"WARC-Record-ID: {name}" in part for part, name in originals)
+    for site in sites:
+        times = [request.at for request in requests if request.url.startswith(f"{site}/")]
+        assert min(later - earlier for earlier, later in itertools.pairwise(times)) > 0.8
 
 
 def test_parts_that_survive_a_crash_are_not_fetched_again(lab: Lab) -> None:
@@ -157,17 +207,18 @@ def test_stopping_the_last_node_repeats_nothing(lab: Lab) -> None:
 
 
 def test_lost_files_are_reported_at_once_and_their_pages_fetched_on_request(lab: Lab) -> None:
-    web = Web(lab, hosts=12, pages=40)
+    web, forms = Web(lab, hosts=12, pages=40), Web(lab, hosts=12, pages=40, network="127.2")
     sinks = [{"type": "jsonl", "path": "data/items/{run}.jsonl"}]
-    config = {"modules": [web.module()], "sinks": sinks, "politeness": {"delay_ms": DELAY_MS}}
+    modules = [web.module(), posting_module(forms)]
+    config = {"modules": modules, "sinks": sinks, "politeness": {"delay_ms": DELAY_MS}}
     cluster = lab.cluster(3, sharded(NATS(lab), 4, RAFT, config))
     wait_balanced(cluster)
 
     def written(*nodes: Node) -> list[str]:
-        paths = [path for node in nodes for path in node.data.glob("items/*.jsonl")]
+        paths = [path for node in nodes for path in node.data.glob(f"items/{run}.jsonl")]
         return sorted(json.loads(line)["url"] for path in paths for line in path.read_text().split("\n")[:-1])
 
-    run = cluster.nodes[0].dispatch("pages")
+    posts, run = cluster.nodes[0].dispatch("posts"), cluster.nodes[0].dispatch("pages")
     wait_until("some items", lambda: len(written(*cluster.nodes)) > 80)
     lost = busiest(cluster)
     lost.wipe()
@@ -185,3 +236,11 @@ def test_lost_files_are_reported_at_once_and_their_pages_fetched_on_request(lab:
     survivors[0].wait_for_run(run)
     assert len(web.log) == count + queued
     assert not warnings(survivors[0], run)
+
+    survivors[0].wait_for_run(posts)
+    count = len(forms.log)
+    assert survivors[0].post(f"/runs/{posts}/retry-failed")["queued"] == 0
+    expected = ["output_not_refetched"]
+    wait_until("the report", lambda: [w["code"] for w in warnings(survivors[0], posts)] == expected)
+    survivors[0].wait_for_run(posts)
+    assert len(forms.log) == count
