@@ -41,12 +41,13 @@ package struct CrawlJobCompiler: JobCompiler {
     package func accept(_ file: [UInt8], over earlier: StoredJob?, in place: JobPlace) throws
         -> (job: StoredJob, uploads: [String], warnings: [String])
     {
-        let job = try CrawlJob(file: file)
-        try Self.checkOptions(of: job, in: place)
+        var job = try CrawlJob(file: file)
         let sources = JobSources(place)
         do {
             let (stored, lines) = try Terminal.collecting {
-                try earlier.map { try change($0, by: job, in: place) } ?? store(job, sources, in: place)
+                try Self.checkOptions(of: &job, in: place)
+                return try earlier.map { try change($0, by: job, in: place) }
+                    ?? store(job, sources, in: place)
             }
             let warnings = lines.map { sources.renaming(String($0.trimmingPrefix("mocra: "))) }
             return (stored, sources.uploads, warnings)
@@ -86,12 +87,16 @@ package struct CrawlJobCompiler: JobCompiler {
 
     // MARK: Accepting
 
-    private static func checkOptions(of job: CrawlJob, in place: JobPlace) throws(JobRefusal) {
+    private static func checkOptions(of job: inout CrawlJob, in place: JobPlace) throws(JobRefusal) {
         try job.checkRunsOnNode()
         for option in job.options where place.state == nil {
-            if let reason = option.shardRefusal {
+            guard let reason = option.shardRefusal else { continue }
+            guard job.movedCrawl != nil else {
                 throw JobRefusal("\(option.flag) is not available with shards: \(reason)")
             }
+            // No flag removes an option from a stored crawl.
+            Terminal.printError("warning: \(option.flag) stays behind: \(reason)")
+            option.clear(in: &job)
         }
         if let refusal = JobPolicy.apply(job.plan, to: place.configuration).refusals.first {
             throw JobRefusal(refusal)
@@ -114,11 +119,13 @@ package struct CrawlJobCompiler: JobCompiler {
         guard !job.plan.starts.isEmpty else {
             throw JobRefusal("no URL to crawl: the job needs urls or from")
         }
-        try check(job, in: place)
+        if job.movedCrawl == nil { try check(job, in: place) }
         try OwnedFile.makeDirectory(place.lists)
         var files = try job.plan.openSeedFiles(adding: &list, in: place.lists).map(\.record.fileName)
         if let source = job.movedCrawl {
             files = try job.takeMovedCrawl(from: try sources.upload(source, flag: "moved_crawl"), in: place)
+            // Only now does the job know its list's columns.
+            try check(job, in: place)
         }
         if let ranks = list.takeRanks() {
             try OwnedFile.replace("\(place.lists)/\(Self.ranksName)", ranks.encoded)

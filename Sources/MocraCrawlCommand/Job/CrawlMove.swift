@@ -81,7 +81,7 @@ package final class CrawlMove {
         }
         try requested.plan.checkResuming(plan)
         try requested.plan.checkResumingList(plan)
-        var stored = CrawlJob(plan: plan)
+        var stored = CrawlJob(plan: try withOwnSettings(plan))
         // A node can write to the same prefixes, under the name of its own run.
         let keepsOutputs =
             requested.plan.output == nil && plan.outputs.allSatisfy { RemoteFiles.store(for: $0) != nil }
@@ -100,7 +100,6 @@ package final class CrawlMove {
             Terminal.printError("mocra: warning: \(option.flag) stays behind: \(reason)")
             option.clear(in: &stored)
         }
-        stored.plan.set?.removeAll { $0.hasPrefix("encryption.") }
         if plan.content?.dropsDuplicates == true {
             Terminal.printError("mocra: warning: --drop-duplicates forgets the pages from before the move")
         }
@@ -110,6 +109,26 @@ package final class CrawlMove {
         var job = requested.merged(over: stored)
         job.urls = Array(plan.starts.prefix(namedSeedsMax))
         return job
+    }
+
+    /// The plan with what its file, the environment and `--set` give it, as options that a job can have.
+    private static func withOwnSettings(_ plan: CrawlPlan) throws -> CrawlPlan {
+        let layers = try CrawlPlan.checkedLayers(plan.config)
+        let configuration = try plan.engineConfiguration(over: try plan.settings(), state: nil)
+        let flagged = Set(plan.flags.filter { $0.value != nil }.map(\.key))
+        let set = plan.set.orEmpty.map { CrawlPlan.setting($0).key }
+        let keys = EngineConfiguration.keys.map(\.name)
+            .filter { layers.source(of: $0) != .builtIn && !flagged.contains($0) }.adding(set)
+            .filter { $0 != "frontier.block_lists" && !$0.hasPrefix("encryption.") }
+        if case let dropped = keys.filter({ !JobPolicy.allows(key: $0) }), !dropped.isEmpty {
+            Terminal.printError(
+                "mocra: warning: the node's own settings replace \(dropped.joined(separator: ", "))")
+        }
+        var own = plan
+        own.config = nil
+        own.blockLists.orEmpty = [].adding(configuration.frontier.blockLists)
+        own.set.orEmpty = keys.filter(JobPolicy.allows).map { "\($0)=\(configuration.text(of: $0) ?? "-")" }
+        return own
     }
 
     /// Only an orderly stop finishes the output files, and uploads their last parts.
@@ -200,18 +219,6 @@ extension MoveRecord {
         } catch {
             throw ExitError(
                 ExitError.disk, "\(path) cannot be read: delete it unless the crawl has moved to a node")
-        }
-    }
-}
-
-extension JobOption {
-    /// Removes the option from a job that sets it.
-    fileprivate func clear(in job: inout CrawlJob) {
-        switch field {
-        case .text(let path): job[keyPath: path] = nil
-        case .texts(let path): job[keyPath: path] = []
-        case .flag(let path): job[keyPath: path] = false
-        case .command: break
         }
     }
 }

@@ -82,6 +82,16 @@ struct JobOption: Sendable {
         return true
     }
 
+    /// Removes the option from a job that sets it.
+    func clear(in job: inout CrawlJob) {
+        switch field {
+        case .text(let path): job[keyPath: path] = nil
+        case .texts(let path): job[keyPath: path] = []
+        case .flag(let path): job[keyPath: path] = false
+        case .command: break
+        }
+    }
+
     /// The value that it gives its configuration key. Nil if the job does not set it.
     func setting(in job: CrawlJob) -> String? {
         switch value(in: job) {

@@ -64,7 +64,8 @@ enum JobPolicy {
         let settings = plan.set.orEmpty.map(CrawlPlan.setting).map { ("--set \($0.key)", $0.key, $0.value) }
         var configuration = node
         var refusals: [String] = []
-        for (flag, key, value) in flags + settings {
+        // A `--set` overrides the flag of its key.
+        for (flag, key, value) in flags.filter({ flag in !settings.contains { $0.1 == flag.1 } }) + settings {
             guard let rule = rules[key] else {
                 refusals.append("\(flag): only the node's own file can set this key")
                 continue
@@ -91,6 +92,9 @@ enum JobPolicy {
         }
         return (configuration, refusals)
     }
+
+    /// Whether a job may set the key, within its rule.
+    static func allows(key: String) -> Bool { rules[key] != nil }
 
     /// What limits a key on a node, for the reference. Nil if nothing does, or if no job may set it.
     static func limit(of key: String) -> String? {

@@ -241,6 +241,29 @@ def test_a_crawl_moves_with_its_sitemaps_and_block_list_from_one_prefix_to_anoth
     assert len(gateway.store.items(bucket, "new/")) == 22 - 8
 
 
+def test_a_crawl_moves_with_its_files_settings_and_leaves_the_others_behind(lab):
+    web = Web(lab, hosts=3, pages=6)
+    (lab.directory / "blocked.txt").write_text(web.addresses[2])
+    config = lab.directory / "crawl.toml"
+    config.write_text(f'[frontier]\nblock_lists = ["{lab.directory}/blocked.txt"]\nexclude = ["/5$"]\n')
+    flags = ["--config", config, "--set=politeness.robots_ttl=600", "--max-bandwidth=10MB"]
+    stop_crawl(lab, 3, *(web.url(host) for host in range(3)), *flags)
+    node = start_cluster(lab, 1, STEADY_RAFT).nodes[0]
+    warnings = move(lab, node, "--max-pages=100").stderr
+    assert "politeness.robots_ttl" in warnings and "--max-bandwidth stays behind" in warnings
+    assert sorted((hit.host, hit.page) for hit in web.log) == [(h, p) for h in range(2) for p in range(5)]
+
+
+def test_a_list_moves_with_fields_that_name_its_own_columns(lab):
+    web = Web(lab, hosts=1, pages=6)
+    inputs = write_list(lab, ["url,tag"] + [f"{web.url(0, page)},t{page}" for page in range(6)])
+    stop_crawl(lab, 2, "--list", "--from", inputs)
+    node = start_node(lab, {"sinks": [{"type": "csv", "path": "rows.csv"}]})
+    move(lab, node, "--max-pages=100", "--fields=tag,status")
+    header, *found = (node.directory / "rows.csv").read_text().split()
+    assert header == "tag,status" and sorted(found) == [f"t{page},200" for page in range(2, 6)]
+
+
 def test_a_crawl_that_cannot_move_says_why(lab):
     origin, node = lab.origin(), start_node(lab, {"politeness": {"delay_ms": 20}})
     assert "no crawl is stored" in move(lab, node, code=2).stderr
