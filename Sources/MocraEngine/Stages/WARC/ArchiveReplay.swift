@@ -268,6 +268,7 @@ public struct ArchiveReplay: Sendable {
             Download(owned), pending: pending, depth: facts.depth, fetchMs: facts.fetchMs,
             fetchedAt: fetchedAt, robotsPolicy: policy(answer.crawl))
         response.failure = facts.failure
+        response.expectsTree = turn == .parse && node.readsTree
         let context = ParseContext(
             run: run, module: module.name, node: node.key, depth: facts.depth, parent: pending.parent,
             redirectChain: pending.redirectChain, at: fetchedAt, fetchMs: facts.fetchMs, moduleCache: cache)
