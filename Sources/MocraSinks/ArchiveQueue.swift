@@ -43,7 +43,8 @@ package final class ArchiveQueue: Sendable {
         let receipt = ArchiveReceipt()
         state.withLock { state in
             state.gathered.append(Gathered(page: page, receipt: receipt, onEncoded: onEncoded))
-            run(state.machine.added(bytes: page.body.count, at: .now()), &state.gathered)
+            let action = state.machine.added(bytes: page.body.count, queuedURLs: page.queuedURLs, at: .now())
+            run(action, &state.gathered)
         }
         return receipt
     }

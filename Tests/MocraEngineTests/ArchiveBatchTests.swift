@@ -16,12 +16,12 @@ struct ArchiveBatchTests {
         var batches: [Int] = []
         var waitsMs: [Int] = []
 
-        mutating func add(bytes: Int = 300_000, afterMs: Int) {
+        mutating func add(bytes: Int = 300_000, queuedURLs: Int = 1_000, afterMs: Int) {
             let arrival = now.advanced(byMs: afterMs)
             while let due = timer, due <= arrival { fire() }
             now = arrival
             waiting.append(now)
-            run(machine.added(bytes: bytes, at: now))
+            run(machine.added(bytes: bytes, queuedURLs: queuedURLs, at: now))
         }
 
         mutating func fire() {
@@ -65,16 +65,17 @@ struct ArchiveBatchTests {
         #expect(crawl.waitsMs.allSatisfy { $0 <= ArchiveBatchMachine.waitMsMax })
     }
 
-    @Test(arguments: [1, 5, 21]) func `a crawl that needs the links of its waiting pages loses about 5%`(
-        width: Int
-    ) {
+    @Test(arguments: [0, 15]) func `a fast crawl with few queued URLs never waits for a batch`(queued: Int) {
         var crawl = Simulation()
-        let start = crawl.now
-        for _ in 0..<20_000 / width {
-            for _ in 0..<width { crawl.add(afterMs: 1) }
-            crawl.drain()
-        }
-        #expect(start.milliseconds(to: crawl.now) <= 21_100)
+        for number in 0..<200 { crawl.add(queuedURLs: queued, afterMs: number % 7) }
+        #expect(crawl.waitsMs == Array(repeating: 0, count: 200))
+    }
+
+    @Test func `the page that empties the queue ends its batch`() {
+        var crawl = Simulation()
+        while crawl.waiting.isEmpty { crawl.add(afterMs: 0) }
+        crawl.add(queuedURLs: 0, afterMs: 0)
+        #expect(crawl.waiting.isEmpty)
     }
 
     @Test func `a very large page ends its batch`() {
