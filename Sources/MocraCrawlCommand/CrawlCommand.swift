@@ -178,9 +178,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         if let state, let directory = plan.files?.directory {
             SavedFileLog.keep(for: directory, in: CrawlOverrides(state: state.path).directory)
         }
-        if plan.cache != nil, plan.changes != nil {
-            Terminal.printError("mocra: warning: --cache has no effect on pages whose changes are tracked")
-        }
+        plan.warnAboutIdleCache()
         return (engine, options, plan, state)
     }
 

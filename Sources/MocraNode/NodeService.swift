@@ -173,11 +173,9 @@ public final class NodeService: Service {
         backups?.start()
         let uploads = CancelledUploads.start(manager)
         let keeper = configuration.jobs.isEnabled ? JobListKeeper(manager, cluster, gate.runIndex) : nil
-        let keeping = Task { await keeper?.run() }
+        let keeping = Task<Void, Never> { await keeper?.run() }
         let reason = await waitForEnd()
-        keeping.cancel()
-        opening.cancel()
-        uploads.cancel()
+        for task in [keeping, opening, uploads] { task.cancel() }
         health.enter(.stopping)
         logger.info("the node is stopping")
         schedules?.stop()

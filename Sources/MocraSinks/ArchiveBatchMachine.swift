@@ -35,7 +35,8 @@ struct ArchiveBatchMachine: Sendable {
         pages += 1
         bytes += size
         let expectsHalfBatch = gapNs * UInt64(Self.pagesMax / 2) <= Self.waitNsMax
-        guard expectsHalfBatch, queuedURLs >= Self.pagesMax, pages < Self.pagesMax, bytes < Self.bytesMax else {
+        guard expectsHalfBatch, queuedURLs >= Self.pagesMax, pages < Self.pagesMax, bytes < Self.bytesMax
+        else {
             return flush()
         }
         return exchange(&hasTimer, with: true) ? .wait : .setTimer(deadline)

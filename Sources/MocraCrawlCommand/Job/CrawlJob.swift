@@ -36,6 +36,11 @@ struct CrawlJob: Equatable {
 }
 
 extension CrawlPlan {
+    func warnAboutIdleCache() {
+        guard cache != nil, changes != nil else { return }
+        Terminal.printError("mocra: warning: --cache has no effect on pages whose changes are tracked")
+    }
+
     /// This plan, with the options of `earlier` as each one's `Resume` rule says.
     func merged(over earlier: CrawlPlan) -> CrawlPlan {
         CrawlJob(plan: self).merged(over: CrawlJob(plan: earlier)).plan

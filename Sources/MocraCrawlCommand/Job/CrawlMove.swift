@@ -167,11 +167,13 @@ package final class CrawlMove {
 
     private func report(_ summary: CrawlExport.Summary) {
         Terminal.printError(
-            "mocra: moving \(HumanText.count(summary.queued)) queued of \(HumanText.count(summary.seen, "seen URL"))"
+            "mocra: moving \(HumanText.count(summary.queued)) queued of "
+                + "\(HumanText.count(summary.seen, "seen URL"))"
         )
         guard summary.deadLetters > 0 else { return }
         Terminal.printError(
-            "mocra: warning: dead letters stay behind (\(summary.deadLetters)): see mocra dlq --state \(state.path)"
+            "mocra: warning: dead letters stay behind (\(summary.deadLetters)):"
+                + " see mocra dlq --state \(state.path)"
         )
     }
 }

@@ -3,8 +3,8 @@ internal import Glibc
 internal import MocraEngine
 
 extension CrawlJob {
-    /// Checks the job's uploaded crawl, and gives the job that crawl's seed lists. Returns the names of the files
-    /// that it has put in `place.lists`.
+    /// Checks the job's uploaded crawl, and gives the job that crawl's seed lists. Returns the names of the
+    /// files that it has put in `place.lists`.
     mutating func takeMovedCrawl(from upload: String, in place: JobPlace) throws -> [String] {
         guard from.isEmpty else { throw JobRefusal("moved_crawl: the crawl brings its own lists: omit from") }
         let path = "\(place.lists)/\(MovedCrawl.fileName)"

@@ -15,6 +15,8 @@ final class StepRules: Sendable {
         /// Whether the step must hear how each request ends.
         var carriesWork: Bool { self == .itemFile || self == .listInput }
         var allowsDeadLetters: Bool { self != .listInput }
+        /// Whether a retry of the run's failures sends a request that a block or a budget has refused.
+        var retriesRefusals: Bool { self == .listInput }
     }
 
     let reach: Reach

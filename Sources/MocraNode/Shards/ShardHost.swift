@@ -292,7 +292,7 @@ actor ShardHost {
         case .poll:
             do {
                 let poll = try JSONDecoder().decode(ShardPoll.self, from: Data(payload))
-                // A shard that opens just after this has no rows for one round, and a run needs several to end.
+                // A shard that opens just after this has no rows for one round. Ending takes several.
                 for each in poll.batch ?? [] where each.isInEveryShard == true {
                     for shard in await openShards { _ = await shard.include(each.run ?? "") }
                 }

@@ -175,7 +175,7 @@ public final class SharedHosts: Sendable {
         for waiter in sentAway { waiter.continuation.resume(returning: .blocked(until: instant)) }
     }
 
-    /// Ends a run's waits at the hosts that these overrides cover, so that it asks again with their new delay.
+    /// Ends a run's waits at the hosts that these overrides cover, so that their new delay applies.
     /// Complexity: O(hosts).
     func reconsider(_ run: Int, under names: some Collection<String>) {
         let awaited = state.withLock { $0.hosts.filter { $1.waiters.contains { $0.run == run } }.keys }

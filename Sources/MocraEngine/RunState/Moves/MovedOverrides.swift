@@ -44,7 +44,7 @@ final class MovedOverrides: Sendable {
             && operators.withLock { known in names.allSatisfy { known[$0]?.delayMs == nil } }
     }
 
-    /// The most specific delay and pause of a host apply, so the crawl's must not hide an operator's wider one.
+    /// A host's most specific delay and pause apply, so the crawl's must not hide an operator's wider one.
     private func order(for name: String, under known: [String: HostOrder]) -> HostOrder {
         var order = known[name] ?? HostOrder()
         guard let brought = own[name] else { return order }

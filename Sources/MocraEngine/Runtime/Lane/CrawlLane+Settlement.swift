@@ -92,7 +92,7 @@ extension CrawlLane {
         switch verdict {
         case .filter(let reason):
             // An operator can lift the block or raise the budget, and then retry the input.
-            let isLiftable = attempt.rules?.reach == .listInput && HoldReason(reason) != nil
+            let isLiftable = attempt.rules?.reach.retriesRefusals == true && HoldReason(reason) != nil
             return FetchFailure(
                 kind: ErrorKind(rawValue: reason.rawValue) ?? .scope, message: reason.explanation,
                 isRetryable: isLiftable || reason == .robots && lacksRobots(attempt.id))

@@ -185,7 +185,7 @@ final class LaneFetcher {
         return lane.frontier.hosts[index].politeness.distanceMs(withDelay: context.politeness.sharedDelayMs)
     }
 
-    /// What other runs must wait after a fetch. Each adds an operator's delay itself, for as long as it is set.
+    /// What other runs must wait after a fetch. Each adds an operator's delay itself, while it is set.
     @inline(never)
     private func owedMs(after url: WebURL, on lane: isolated CrawlLane) -> Int {
         let delayMs = delayMs(of: url, on: lane)

@@ -5,22 +5,11 @@ import MocraFastPath
 /// They are subrequests: no step sees them, so no item or link repeats, and no budget or rank holds them up.
 /// Their hosts' robots.txt, delays and blocks still apply.
 struct ArchiveRefetch: Sendable {
-    private enum Outcome: Equatable {
-        case archived
-        /// The host has responded, or was not asked. The text is the reason.
-        case refused(String)
-        case failed(String)
-        /// The engine is ending, and the page keeps its row.
-        case interrupted
-    }
+    private typealias Outcome = RefetchClient.Outcome
 
     private static let batchPages: Int = 10_000
     /// The hosts that are fetched at a time, each with one request.
     private static let hostsMax: Int = 64
-    /// The pauses between the attempts at one page.
-    private static let retryPausesMs: [Int] = [1_000, 5_000, 25_000]
-    /// The longest Retry-After or backoff of a host that an attempt waits for.
-    private static let blockMsMax: Int = 600_000
     /// After this many pages in a row have failed, the rest of their host's batch is given up.
     private static let failuresMax: Int = 3
 
@@ -84,21 +73,20 @@ struct ArchiveRefetch: Sendable {
             // The hosts with the most pages take longest, so they begin.
             for (index, own) in hosts.values.sorted(by: { $0.count > $1.count }).enumerated() {
                 if index >= Self.hostsMax { await group.next() }
-                group.addTask { await refetch(own, of: part, on: lane) }
+                group.addTask { await refetch(ofHost: own, part) }
             }
         }
     }
 
-    /// Fetches the pages of one host.
-    private func refetch(_ pages: [OutputPage], of part: OutputPages, on lane: isolated CrawlLane) async {
+    private func refetch(ofHost pages: [OutputPage], _ part: OutputPages) async {
         var failures = 0
         for page in pages {
             let outcome =
-                failures < Self.failuresMax ? await fetch(page, on: lane) : .failed("its host keeps failing")
+                failures < Self.failuresMax ? await fetch(page) : .failed("its host keeps failing")
             var problem: String?
             switch outcome {
             case .interrupted: return
-            case .archived: failures = 0
+            case .fetched: failures = 0
             case .refused(let reason): problem = reason
             case .failed(let reason):
                 problem = reason
@@ -116,7 +104,7 @@ struct ArchiveRefetch: Sendable {
     }
 
     /// Fetches a page, with retries.
-    private func fetch(_ page: OutputPage, on lane: isolated CrawlLane) async -> Outcome {
+    private func fetch(_ page: OutputPage) async -> Outcome {
         let candidate: FrontierStore.Candidate?
         do throws(StoreError) {
             candidate = try page.candidate(in: durable.frontier)
@@ -125,87 +113,32 @@ struct ArchiveRefetch: Sendable {
             return .interrupted
         }
         guard let candidate else { return .refused("its request cannot be repeated") }
-        var pausesMs = Self.retryPausesMs[...]
-        while await enterModuleLimits(candidate.payload.moduleIndex, on: lane) {
-            let outcome = await send(candidate, for: page, on: lane)
-            context.modules[candidate.payload.moduleIndex].places?.leave()
-            guard case .failed = outcome else { return outcome }
-            if lane.isStopping { break }
-            // An outage of our own network costs no attempt.
-            guard let pauseMs = lane.reachability.outage == nil ? pausesMs.popFirst() : 1_000 else {
-                return outcome
-            }
-            let host = lane.frontier.hostIndex(of: candidate.url)
-            let blockMs = LoopInstant.now().milliseconds(to: lane.frontier.hosts[host].politeness.blockEnd)
-            let waitMs = blockMs <= Self.blockMsMax ? max(pauseMs, blockMs) : pauseMs
-            // A cancelled task has a lane that is stopping, which ends the loop.
-            try? await Task.sleep(for: .milliseconds(waitMs))
-        }
-        return .interrupted
-    }
-
-    /// Waits for the module's rate limit and concurrency limit. False if the lane stops meanwhile.
-    private func enterModuleLimits(_ module: Int, on lane: isolated CrawlLane) async -> Bool {
-        var hasTurn = false
-        while !hasTurn, !lane.isStopping {
-            let now = LoopInstant.now()
-            var until = now
-            switch context.modules[module].pace?.turn(at: now) {
-            case nil: hasTurn = true
-            case .begin(let instant):
-                until = instant
-                hasTurn = true
-            case .askAgain(let instant): until = instant
-            }
-            // A cancelled task has a lane that is stopping.
-            if until > now { try? await Task.sleep(for: .nanoseconds(until.nanoseconds - now.nanoseconds)) }
-        }
-        guard !lane.isStopping else { return false }
-        return await context.modules[module].places?.take() ?? true
-    }
-
-    private func send(_ candidate: FrontierStore.Candidate, for page: OutputPage, on lane: isolated CrawlLane)
-        async -> Outcome
-    {
-        let pending = candidate.payload
-        let url = pending.request.url
-        if let usage {
-            var requester = UsageFiles.Requester(
-                services: StageServices(lane), page: pending.request, module: pending.moduleIndex)
-            do throws(UsageFiles.Failure) {
-                _ = try await usage.files.load(for: url, Array(Set(usage.purposes.joined())), &requester)
-            } catch {
-                return .failed("its usage preferences are unknown: \(error.cause.message)")
-            }
-        }
-        // A recrawl makes no request conditional that has no place in the frontier.
-        var subrequest = Subrequest(
-            lane.requestBuilder.request(for: pending, isPaced: true), for: pending.request,
-            of: pending.moduleIndex, .navigation)
-        subrequest.obeysRobots = context.politeness.obeysRobots(pending)
         let isArchived = Box<Bool>()
-        subrequest.recorder = Subrequest.Recorder(page: pending.request) { [archive] download, request in
+        let recorder = Subrequest.Recorder(page: candidate.payload.request) { [archive] download, request in
             let isSame = download.status == page.status && page.status != 304
             let turn: ArchivedFacts.Turn? = isSame ? page.turn : 200..<300 ~= download.status ? .parse : nil
             let writes = archive.add(download, for: request, refetchOf: candidate, turn: turn)
             isArchived.value = !writes.isEmpty
             return writes
         }
-        do throws(FetchError) {
-            let answer = try await SubrequestClient.fetch(subrequest, from: lane)
-            // Behind proxies all hosts would seem to be at one address.
-            if context.fetchRouter.proxies(of: pending.moduleIndex) == nil {
-                lane.frontier.found(lane.frontier.hostIndex(of: url), at: answer.remoteAddress)
-            }
-            guard answer.status == page.status || 200..<300 ~= answer.status else {
-                let reason = "it now has status \(answer.status)"
-                return ErrorKind(status: answer.status)?.isTransient == true
-                    ? .failed(reason) : .refused(reason)
-            }
-            return isArchived.value == true ? .archived : .refused("its publisher has reserved it")
+        let client = RefetchClient(
+            context: context, page: candidate.payload, earlierStatus: page.status, recorder: recorder
+        ) { await loadUsage(of: candidate.payload, $0) }
+        let outcome = await client.fetch(on: lane)
+        return outcome == .fetched && isArchived.value != true
+            ? .refused("its publisher has reserved it") : outcome
+    }
+
+    /// Returns why the page's usage preferences are unknown, or nil.
+    private func loadUsage(of page: PendingRequest, _ services: StageServices) async -> String? {
+        guard let usage else { return nil }
+        var requester = UsageFiles.Requester(services: services, page: page.request, module: page.moduleIndex)
+        do throws(UsageFiles.Failure) {
+            _ = try await usage.files.load(
+                for: page.request.url, Array(Set(usage.purposes.joined())), &requester)
+            return nil
         } catch {
-            if error.kind == .cancelled { return .interrupted }
-            return error.isRetryable ? .failed(error.message) : .refused(error.message)
+            return "its usage preferences are unknown: \(error.cause.message)"
         }
     }
 }
