@@ -258,9 +258,9 @@ def test_a_list_moves_with_fields_that_name_its_own_columns(lab):
     web = Web(lab, hosts=1, pages=6)
     inputs = write_list(lab, ["url,tag"] + [f"{web.url(0, page)},t{page}" for page in range(6)])
     stop_crawl(lab, 2, "--list", "--from", inputs)
-    node = start_node(lab, {"sinks": [{"type": "csv", "path": "rows.csv"}]})
+    node = start_node(lab, {"sinks": [{"type": "csv", "path": "{run}.csv"}]})
     move(lab, node, "--max-pages=100", "--fields=tag,status")
-    header, *found = (node.directory / "rows.csv").read_text().split()
+    header, *found = next(node.directory.glob("*.csv")).read_text().split()
     assert header == "tag,status" and sorted(found) == [f"t{page},200" for page in range(2, 6)]
 
 
