@@ -26,8 +26,8 @@ package struct ArchivedPage: Sendable {
     package var address: InternetAddress?
     /// Additional crawl metadata about the page.
     package var facts: [(name: String, value: String)] = []
-    /// The URLs that the page's lane can fetch without its links. With few, its records wait for no batch.
-    package var queuedURLs: Int = 0
+    /// Whether its records may wait for a batch, because its host has other URLs to fetch meanwhile.
+    package var mayWait: Bool = false
 
     /// Whether other tools would decode a body as mocra has. Some of them know no chained codings, and stop
     /// after the first gzip member. A single, whole member ends with the decoded size (RFC 1952 §2.3.1).

@@ -25,20 +25,15 @@ struct ArchiveBatchMachine: Sendable {
     /// A moving average of the time between pages.
     private var gapNs: UInt64 = waitNsMax
 
-    /// - Parameters:
-    ///   - queuedURLs: What the crawl can fetch meanwhile. See `ArchivedPage.queuedURLs`.
-    ///   - now: No earlier than in the previous event.
-    mutating func added(bytes size: Int, queuedURLs: Int, at now: LoopInstant) -> Action {
+    /// - Parameter now: No earlier than in the previous event.
+    mutating func added(bytes size: Int, mayWait: Bool, at now: LoopInstant) -> Action {
         gapNs = (7 * gapNs + min(now.nanoseconds - lastArrival.nanoseconds, Self.waitNsMax)) / 8
         lastArrival = now
         if pages == 0 { deadline = now.advanced(byMs: Self.waitMsMax) }
         pages += 1
         bytes += size
         let expectsHalfBatch = gapNs * UInt64(Self.pagesMax / 2) <= Self.waitNsMax
-        guard expectsHalfBatch, queuedURLs >= Self.pagesMax, pages < Self.pagesMax, bytes < Self.bytesMax
-        else {
-            return flush()
-        }
+        guard mayWait, expectsHalfBatch, pages < Self.pagesMax, bytes < Self.bytesMax else { return flush() }
         return exchange(&hasTimer, with: true) ? .wait : .setTimer(deadline)
     }
 

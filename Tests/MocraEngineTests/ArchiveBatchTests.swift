@@ -16,12 +16,12 @@ struct ArchiveBatchTests {
         var batches: [Int] = []
         var waitsMs: [Int] = []
 
-        mutating func add(bytes: Int = 300_000, queuedURLs: Int = 1_000, afterMs: Int) {
+        mutating func add(bytes: Int = 300_000, mayWait: Bool = true, afterMs: Int) {
             let arrival = now.advanced(byMs: afterMs)
             while let due = timer, due <= arrival { fire() }
             now = arrival
             waiting.append(now)
-            run(machine.added(bytes: bytes, queuedURLs: queuedURLs, at: now))
+            run(machine.added(bytes: bytes, mayWait: mayWait, at: now))
         }
 
         mutating func fire() {
@@ -65,16 +65,16 @@ struct ArchiveBatchTests {
         #expect(crawl.waitsMs.allSatisfy { $0 <= ArchiveBatchMachine.waitMsMax })
     }
 
-    @Test(arguments: [0, 15]) func `a fast crawl with few queued URLs never waits for a batch`(queued: Int) {
+    @Test func `a fast chain of pages never waits for a batch`() {
         var crawl = Simulation()
-        for number in 0..<200 { crawl.add(queuedURLs: queued, afterMs: number % 7) }
+        for number in 0..<200 { crawl.add(mayWait: false, afterMs: number % 7) }
         #expect(crawl.waitsMs == Array(repeating: 0, count: 200))
     }
 
-    @Test func `the page that empties the queue ends its batch`() {
+    @Test func `the page that empties its host's queue ends its batch`() {
         var crawl = Simulation()
         while crawl.waiting.isEmpty { crawl.add(afterMs: 0) }
-        crawl.add(queuedURLs: 0, afterMs: 0)
+        crawl.add(mayWait: false, afterMs: 0)
         #expect(crawl.waiting.isEmpty)
     }
 

@@ -14,8 +14,6 @@ struct StageServices: Sendable {
     var policy: CommitPolicy { lane.policy }
     var isStopping: Bool { lane.assumeIsolated { $0.isStopping } }
     var isClosing: Bool { lane.assumeIsolated { $0.isClosing } }
-    /// About how many URLs in memory no worker has.
-    var queuedURLs: Int { lane.assumeIsolated { $0.frontier.table.count - $0.workers.busyCount } }
 
     /// Whether a page that still waits for something should stay queued instead.
     func dismissesWaitingPages() async -> Bool { await lane.dismissesWaitingPages }

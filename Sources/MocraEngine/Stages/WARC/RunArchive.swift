@@ -86,7 +86,8 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         if case .fail(let failure, _) = attempt.decision { facts.failure = failure }
         var page = archived(response, facts)
         page.isNotModified = isNotModified
-        page.queuedURLs = attempt.services.queuedURLs
+        let host = attempt.services.host(of: attempt.id)
+        page.mayWait = host.update { $0.origins.contains { $0.queue.first != nil } }
         // A postponed record would be lost if the page were committed and the process then ended.
         if isDurable { hold?.release() }
         attempt.writes += add(page, attempt.services.request(for: attempt.page))
