@@ -89,8 +89,11 @@ struct CrawlDamageTests {
         let crawl = try KeptCrawl()
         let disk = crawl.directory.file("disk")
         try FileManager.default.createDirectory(atPath: disk, withIntermediateDirectories: false)
-        // The mount disappears with the namespace, so the script copies the results out.
+        // The mount disappears with the namespace, so the script copies the results out. The state's copy of
+        // an installed suffix list would not fit, and the crawl would then not begin.
         let script = """
+            export MOCRA_PUBLIC_SUFFIX_LIST="$DISK.dat"
+            printf 'com\\n// ===END ICANN DOMAINS===\\n' > "$MOCRA_PUBLIC_SUFFIX_LIST"
             mount -t tmpfs -o size=32m none "$DISK"
             head -c $((32 * 1024 * 1024 - ROOM * 1024)) /dev/zero > "$DISK/ballast"
             try() { name=$1; shift; code=0; "$MOCRA" "$@" || code=$?; echo "$name $code"; }
