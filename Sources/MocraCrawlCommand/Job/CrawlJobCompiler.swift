@@ -35,6 +35,8 @@ package struct CrawlJobCompiler: JobCompiler {
     /// A list with more seeds stays out of the record.
     private static let storedSeedsMax: Int = 20
     private static let ranksName: String = "ranks"
+    /// `DomainRanks` keeps at most 32 MB of any list.
+    private static let ranksBytesMax: Int = 64 << 20
 
     package init() {}
 
@@ -72,16 +74,24 @@ package struct CrawlJobCompiler: JobCompiler {
     package func register(_ job: StoredJob, in place: JobPlace, with engine: Engine) throws {
         let plan = try place.resolving(try Stored(job).plan)
         let files = try (plan.seedFiles ?? []).map { try SeedFile($0, directory: place.lists) }
-        let ranks =
-            try job.files.contains(Self.ranksName) ? OwnedFile.read("\(place.lists)/\(Self.ranksName)") : nil
+        let ranks = try job.files.contains(Self.ranksName) ? Self.readRanks(in: place) : nil
         let movedRanks = try engine.useMovedCrawl(of: job, in: place)
         // The user got these warnings with the job's receipt.
         _ = try Terminal.collecting {
             try Self.refusing {
                 try CrawlCommand.register(
                     plan, files, pipe: nil, state: place.state, outputs: try CrawlOutputs(plan, in: place),
-                    ranks: try ranks.map { try DomainRanks(encoded: $0) } ?? movedRanks, in: engine)
+                    ranks: ranks ?? movedRanks, in: engine)
             }
+        }
+    }
+
+    private static func readRanks(in place: JobPlace) throws -> DomainRanks {
+        let path = "\(place.lists)/\(ranksName)"
+        do {
+            return try DomainRanks(encoded: try SmallFile.read(path, bytesMax: ranksBytesMax))
+        } catch let error as SmallFile.Failure {
+            throw error.cause ?? StoreError(errno: error.code, path: path, what: "cannot be read")
         }
     }
 

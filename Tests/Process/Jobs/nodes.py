@@ -81,6 +81,14 @@ def test_a_job_ends_at_its_time_limit(lab, place):
 
 
 @pytest.mark.variants
+def test_a_node_takes_a_ranking_of_600_000_lines(lab):
+    web, fleet = Web(lab, hosts=1, pages=3), Fleet(lab)
+    rows = "".join(f"{rank},{web.url()}\n" for rank in range(1, 600_001))
+    (lab.directory / "ranks.csv").write_text("rank,url\n" + rows)
+    assert summary(fleet.submit("--from", "ranks.csv", "--allow-host", "*", "--json"))["pages"] == 3
+
+
+@pytest.mark.variants
 def test_an_encrypted_node_keeps_a_jobs_lists_and_headers_secret(lab):
     (lab.directory / "data.key").write_bytes(bytes(range(32)))
     (lab.directory / "data.key").chmod(0o600)
