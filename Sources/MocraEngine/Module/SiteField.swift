@@ -75,7 +75,11 @@ public struct SiteField: Sendable {
 }
 
 extension SitePage {
-    var readsTree: Bool { features?.content != nil || fields.contains(where: \.readsMarkup) }
+    var readsTree: Bool { Self.readsTree(fields: fields, features: features) }
+
+    static func readsTree(fields: [SiteField], features: SiteFeatures?) -> Bool {
+        features?.content != nil || fields.contains(where: \.readsMarkup)
+    }
 }
 
 /// The extracted value of a `SiteField`.

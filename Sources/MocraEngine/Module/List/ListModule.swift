@@ -91,7 +91,12 @@ private struct ListPage: Node {
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         var output = NodeOutput()
         var found = Extracted()
-        if features?.links == nil { response.scanWithoutLinks() }
+        if response.isHTML, SitePage.readsTree(fields: fields, features: features) {
+            // The pass that builds the tree also finds the title and the robots directives.
+            _ = response.document
+        } else if features?.links == nil {
+            response.scanWithoutLinks()
+        }
         let isIndexable = !response.robots.forbidsIndexing(at: response.fetchedAt)
         found.features = try await features?.fields(of: response, isIndexable: isIndexable, &output)
         if isIndexable || found.features?.file != nil {
