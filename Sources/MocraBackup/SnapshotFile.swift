@@ -32,7 +32,11 @@ struct SnapshotFile {
         self.content = content
         path = name
         descriptor = -1
-        (sourceBytes, mode, modifiedS, isSettled, stamp) = (content.count, 0o600, time(nil), false, "")
+        sourceBytes = content.count
+        mode = 0o600
+        modifiedS = time(nil)
+        isSettled = false
+        stamp = ""
     }
 
     /// Opens a file, which the caller must `close`. Nil if it does not exist.

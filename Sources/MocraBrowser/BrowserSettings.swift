@@ -33,7 +33,9 @@ struct BrowserSettings: Sendable {
         let timeout = keys.integer("timeout_ms", in: 100...3_600_000)
         (usesSandbox, usesNetworkNamespace) = (sandbox ?? true, namespace ?? true)
         (memoryBytesMax, pagesMax) = ((memoryMb ?? 1_024) << 20, pages ?? 200)
-        (quietMs, waitMs, timeoutMs) = (quiet ?? 500, wait ?? 15_000, timeout ?? 120_000)
+        quietMs = quiet ?? 500
+        waitMs = wait ?? 15_000
+        timeoutMs = timeout ?? 120_000
         timerMs = timer ?? 3_000
         isConfigured =
             executable != nil || sandbox != nil || namespace != nil

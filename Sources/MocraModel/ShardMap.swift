@@ -12,7 +12,9 @@ package struct ShardMap: Sendable, Equatable {
 
     package init(count: Int, own: Int, run: String) {
         precondition(1...Self.countMax ~= count && 0..<count ~= own, "a shard out of range")
-        (self.count, self.own, home) = (count, own, Self.home(ofRun: run, count: count))
+        self.count = count
+        self.own = own
+        home = Self.home(ofRun: run, count: count)
     }
 
     package static func home(ofRun id: String, count: Int) -> Int {

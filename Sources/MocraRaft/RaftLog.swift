@@ -119,8 +119,13 @@ struct RaftLog {
     mutating func restore(_ new: SnapshotMetadata) {
         forgetWrites(after: 0)
         (snapshot, unwrittenSnapshot) = (new, new)
-        (baseIndex, baseTerm, commitIndex, writtenIndex) = (new.index, new.term, new.index, new.index)
-        (entries, offsets, memberships) = ([], [0], [(new.index, new.membership)])
+        baseIndex = new.index
+        baseTerm = new.term
+        commitIndex = new.index
+        writtenIndex = new.index
+        entries = []
+        offsets = [0]
+        memberships = [(new.index, new.membership)]
     }
 
     mutating func compact(to new: SnapshotMetadata, keeping kept: Int) {

@@ -70,7 +70,9 @@ struct AllCommand: CrawlBenchmark {
             broad.web = Self.uniformWeb
         case .politeness:
             // Long enough for every host to have a turn.
-            (broad.web.hosts, broad.seeds, broad.seconds) = (10_000, 10_000, seconds * 5)
+            broad.web.hosts = 10_000
+            broad.seeds = 10_000
+            broad.seconds = seconds * 5
         case .seeds:
             (broad.web.hosts, broad.seeds) = (1_000_000, 1_000_000)
         case .manySeeds:

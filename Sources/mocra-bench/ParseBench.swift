@@ -22,7 +22,9 @@ struct ParsedPage {
             bytes += block[..<count]
         }
         guard !bytes.isEmpty else { throw BenchFailure("\(path) is empty", isWrongUse: true) }
-        (name, self.bytes, self.path) = (path, bytes, path)
+        name = path
+        self.bytes = bytes
+        self.path = path
     }
 
     /// A catalogue-like page: 32 KiB of paragraphs with 100 links.

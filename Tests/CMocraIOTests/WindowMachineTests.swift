@@ -163,7 +163,9 @@ import Testing
             // Throughput falls with the number of transfers, as it would if the sites themselves were slow.
             let transfers = step < 8 ? 1 : 240 - 5 * UInt32(min(step, 40))
             var sample = mocra_window_sample()
-            (sample.in_flight, sample.transfers, sample.connects) = (transfers, transfers, 8)
+            sample.in_flight = transfers
+            sample.transfers = transfers
+            sample.connects = 8
             (sample.bytes, sample.handshake_ns) = (
                 UInt64(transfers) * 1_500, step < 8 ? 1_000_000 : 100_000_000
             )

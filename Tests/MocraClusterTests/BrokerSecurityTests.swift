@@ -30,7 +30,9 @@ struct BrokerSecurityTests {
         }
         let directory = try TemporaryDirectory()
         var settings = NATSConfiguration("nats://localhost:\(server.port)")
-        (settings.tls, settings.caFile, settings.username) = (true, certificates.caPath, "ann")
+        settings.tls = true
+        settings.caFile = certificates.caPath
+        settings.username = "ann"
         settings.passwordFile = try directory.write("password", "hunter22\n")
         #expect(await health(try Brokers.open(settings)) == nil)
 
@@ -106,9 +108,10 @@ struct BrokerSecurityTests {
     func kafkaChecksPasswordAndCertificate() async throws {
         let words = try #require(Self.securedKafka)
         var settings = KafkaConfiguration(words[0])
-        (settings.tls, settings.caFile, settings.username, settings.password) = (
-            true, words[1], words[2], words[3]
-        )
+        settings.tls = true
+        settings.caFile = words[1]
+        settings.username = words[2]
+        settings.password = words[3]
         #expect(await health(try Brokers.open(settings)) == nil)
 
         var (wrong, untrusting, scram) = (settings, settings, settings)

@@ -21,7 +21,9 @@ private struct Control {
         var profile = ControlNode.Profile(name: "n\(member)")
         var module = ControlNode.Module(version: 1)
         change(&module)
-        (profile.capacity, profile.graceMs, profile.retentionMs) = (capacity, 1_000, 60_000)
+        profile.capacity = capacity
+        profile.graceMs = 1_000
+        profile.retentionMs = 60_000
         profile.modules = ["m": module]
         apply(.renew(member: member, profile: profile, acceptsRuns: true, wallClockMs: wallClockMs))
     }

@@ -40,7 +40,9 @@ struct RaftTransportTests {
 
     private func strangerHello(name: String = "peer") -> PeerFrame {
         var hello = RaftWireTests.hello
-        (hello.lane, hello.member, hello.nodeName) = (.single, nil, name)
+        hello.lane = .single
+        hello.member = nil
+        hello.nodeName = name
         return .hello(hello)
     }
 

@@ -56,7 +56,9 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
     private var violation: (any Error)?
 
     init(seed: UInt64, nodes count: Int, shards: Int, pages: Int) {
-        (web, random, faultSteps) = (SimulatedWeb(pages: pages), RandomSource(seed: seed), pages * 8)
+        web = SimulatedWeb(pages: pages)
+        random = RandomSource(seed: seed)
+        faultSteps = pages * 8
         (nodes, lastMember) = ((1...MemberID(count)).map(Node.init), MemberID(count))
         termination = RunTerminationMachine(home: ShardMap.home(ofRun: "run", count: shards))
         logs = (0..<shards).map { _ in MemoryLog { [unowned self] in beforeAppend() } }
@@ -245,7 +247,9 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         case 2 where mayLoseDisk(of: node):
             expire(node)
             lastMember += 1
-            (node.member, node.disk, node.shards) = (lastMember, MemoryStore(), [:])
+            node.member = lastMember
+            node.disk = MemoryStore()
+            node.shards = [:]
             recover(node)
         case 3 where node.zombieView == nil:
             node.isAccepting = false
@@ -315,7 +319,9 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
     }
 
     private func recover(_ node: Node) {
-        (node.zombieView, node.isAccepting, node.isCutOff) = (nil, true, false)
+        node.zombieView = nil
+        node.isAccepting = true
+        node.isCutOff = false
         renew(node)
         _ = control.apply(.setFault(member: node.member, fault: nil))
     }

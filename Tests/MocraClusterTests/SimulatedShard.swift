@@ -49,7 +49,9 @@ final class SimulatedShard {
         let prefix = journal.keys.prefix(ofRun: 1)!
         let store = RunStore(id: "run", path: "", prefix: prefix, in: Host(journal), isNew: false)
         let opening = try RunOpening(store, [SimulatedWeb.module], newRun: RunIdentifier(high: 0, low: 1))
-        (self.journal, self.web, frontier) = (journal, web, FrontierStore(opening, maxDepth: nil))
+        self.journal = journal
+        self.web = web
+        frontier = FrontierStore(opening, maxDepth: nil)
         outbox = try ShardOutbox(run: "run", map, steps: 0, sequenceBase: 0, store: store) {
             try? store.write($0, durably: true)
         }

@@ -170,7 +170,9 @@ struct EngineSessionPoolTests {
         static let name = "stuck"
         var start: [Request] {
             var request: Request = "http://a.test/"
-            (request.downloader, request.timeoutMs, request.maxRetries) = ("browser", 200, 0)
+            request.downloader = "browser"
+            request.timeoutMs = 200
+            request.maxRetries = 0
             return [request]
         }
         func parse(_ page: borrowing Response, into output: inout Output<String>) throws {}

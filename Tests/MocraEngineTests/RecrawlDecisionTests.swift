@@ -24,8 +24,15 @@ struct OneStepSpider: Spider {
 
         init() {
             (header.stamp, options.changes) = (100, ChangeTracking())
-            (page.request, page.triedAt, page.readAt, page.itemCount) = ([1], 100, 100, 3)
-            (page.isList, page.hasContent, item.isKeyed, item.seenAt, item.misses) = (true, true, true, 50, 1)
+            page.request = [1]
+            page.triedAt = 100
+            page.readAt = 100
+            page.itemCount = 3
+            page.isList = true
+            page.hasContent = true
+            item.isKeyed = true
+            item.seenAt = 50
+            item.misses = 1
         }
 
         mutating func addPage(_ change: (inout PageRow) -> Void) {

@@ -50,7 +50,9 @@ private struct TestRuntime {
         try engine.register(SiteModule(starts: try urls.map { try WebURL($0) }))
         try prepare(engine)
         var options = RunOptions()
-        (options.runtime, options.sharedHosts, options.needsOwnLoops) = (runtime, hosts, false)
+        options.runtime = runtime
+        options.sharedHosts = hosts
+        options.needsOwnLoops = false
         return Run(engine: engine, task: Task { [options] in try await engine.run(options) })
     }
 }

@@ -73,7 +73,10 @@ struct MessagePackInteroperablePeerTests {
         var refused = 0
         for _ in 0..<20 {
             var record = try Record(&random)
-            (record.data, record.note, record.counts, record.summary) = (Data([1]), "a", [1: 2], "")
+            record.data = Data([1])
+            record.note = "a"
+            record.counts = [1: 2]
+            record.summary = ""
             encoder.writesStructsAsArrays.toggle()
             let bytes = try encoder.encode(record)
             for index in bytes.indices {

@@ -13,11 +13,22 @@ struct RunRecordJSONTests {
 
     private static func full() throws -> RunRecord {
         var record = fresh
-        (record.account, record.platform, record.priority) = ("\"ü\"/", "p\n", -3)
-        (record.meta, record.idempotencyKey, record.traceparent) = (["someKey": "1", "a": "2"], "k", "t")
-        (record.startedAt, record.endedAt, record.starts, record.reason) = ("s", "e", 2, "r")
-        (record.isCancelled, record.isInPostProcess, record.settings) = (true, false, ["modules/m@1"])
-        (record.deadLetters, record.node, record.shards) = (4, "n1", 32)
+        record.account = "\"ü\"/"
+        record.platform = "p\n"
+        record.priority = -3
+        record.meta = ["someKey": "1", "a": "2"]
+        record.idempotencyKey = "k"
+        record.traceparent = "t"
+        record.startedAt = "s"
+        record.endedAt = "e"
+        record.starts = 2
+        record.reason = "r"
+        record.isCancelled = true
+        record.isInPostProcess = false
+        record.settings = ["modules/m@1"]
+        record.deadLetters = 4
+        record.node = "n1"
+        record.shards = 32
         record.epoch = FencingToken(generation: 1, counter: 2)
         record.task = TaskInput(seeds: ["http://a.test/"])
         (record.figures, record.isCancelling) = (.sample, true)
@@ -52,11 +63,17 @@ extension RunFigures {
     /// Figures with a different value in every field.
     static var sample: RunFigures {
         var figures = RunFigures()
-        (figures.durationMs, figures.pages, figures.requests, figures.retries) = (1, 2, 3, 4)
-        (figures.items, figures.bytes, figures.suspended, figures.notices) = (5, 6, 7, ["one", "two"])
-        (figures.statusClasses, figures.errors, figures.skipped) = (
-            ["2xx": 8, "4xx": 9], ["dns": 10], ["scope": 11]
-        )
+        figures.durationMs = 1
+        figures.pages = 2
+        figures.requests = 3
+        figures.retries = 4
+        figures.items = 5
+        figures.bytes = 6
+        figures.suspended = 7
+        figures.notices = ["one", "two"]
+        figures.statusClasses = ["2xx": 8, "4xx": 9]
+        figures.errors = ["dns": 10]
+        figures.skipped = ["scope": 11]
         figures.ledger = Ledger(
             discovered: 12, done: 13, queued: 14, leased: 15, filtered: 16, dead: 17, inTransit: 18)
         figures.warnings = [CrawlWarning(code: "code", subject: "subject", cause: "cause", remedy: "remedy")]

@@ -23,7 +23,9 @@ struct TaskDecoderTests {
         var envelope = Envelope(
             .task, namespace: "shop", module: "books", node: "book", id: Self.id, created: 1)
         var task = TaskMessage()
-        (task.input, task.idempotencyKey, envelope.account) = (Array(input.utf8), "key", "acme")
+        task.input = Array(input.utf8)
+        task.idempotencyKey = "key"
+        envelope.account = "acme"
         try envelope.setMessage(task, codec, limits: EnvelopeLimits(compressionThresholdBytes: 1_000))
         change(&envelope)
         return envelope.encoded(codec)

@@ -38,14 +38,20 @@ final class SimulatedMember {
         } catch {
             throw Violation("recovery: \(id) cannot start: \(error)")
         }
-        (log, appliedIndex, inbox, hasInput) = (disk, disk.snapshot.index, [], true)
+        log = disk
+        appliedIndex = disk.snapshot.index
+        inbox = []
+        hasInput = true
     }
 
     /// Any prefix of the pending writes may have reached the disk.
     func crash(using random: inout some RandomNumberGenerator) {
         let surviving = Int.random(in: 0...pendingWrites.count, using: &random)
         for (write, _) in pendingWrites[..<surviving] { disk.store(write) }
-        (core, pendingWrites, reads, snapshotReports) = (nil, [], [], [])
+        core = nil
+        pendingWrites = []
+        reads = []
+        snapshotReports = []
     }
 
     func startRead(mustSee index: UInt64) {

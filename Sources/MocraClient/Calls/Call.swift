@@ -220,7 +220,9 @@ struct Call: ~Copyable {
             response.status == 303
             ? request.method != "HEAD" : response.status < 303 && request.method == "POST"
         if becomesGET {
-            (request.method, request.body, hasBody) = ("GET", .empty, false)
+            request.method = "GET"
+            request.body = .empty
+            hasBody = false
             request.headers.removeAll { Redirects.isBoundToBody($0.name) }
         } else if !rewinds() {
             throw .final(

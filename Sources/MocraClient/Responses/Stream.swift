@@ -25,7 +25,9 @@ extension FetchClient {
 
         init(_ opened: OpenedResponse, reader: BodyReader, history: Call.History) {
             let head = opened.head
-            (url, status, body) = (head.url, head.status, Chunks(reader: reader))
+            url = head.url
+            status = head.status
+            body = Chunks(reader: reader)
             (redirects, retries) = (history.redirects, history.retries)
             timing = head.timing
             tls = head.tls

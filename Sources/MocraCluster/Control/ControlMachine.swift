@@ -199,7 +199,9 @@ package struct ControlMachine: Codable, Sendable, Equatable {
                 continue
             }
             if run.cancellation == nil {
-                (run.phase, run.owner, run.epoch) = (.queued, nil, nil)
+                run.phase = .queued
+                run.owner = nil
+                run.epoch = nil
                 (run.hasStarted, run.waitsFor) = (false, nil)
             } else {
                 (run.phase, run.endedAtMs) = (.ended, nowMs)
@@ -394,7 +396,9 @@ package struct ControlMachine: Codable, Sendable, Equatable {
                 placement.reserveAffinity(of: run)
                 continue
             }
-            (run.phase, run.owner, run.epoch) = (.active, member, nextEpoch())
+            run.phase = .active
+            run.owner = member
+            run.epoch = nextEpoch()
             runs.put(run)
             placement.record(run, on: member)
             hasFreeSlot = placement.hasFreeSlot

@@ -56,7 +56,9 @@ struct RaftReporter {
         if let replica {
             describe(replica, transport)
         } else {
-            (status.role, status.leader, status.members) = (.unjoined, nil, [])
+            status.role = .unjoined
+            status.leader = nil
+            status.members = []
         }
         shared.status = status
     }

@@ -157,7 +157,9 @@ struct ParquetPart: Sendable {
             throw SinkError(errno: error.code, writing: path + Self.spoolSuffix)
         }
         spool = try JSONLinesFile(path: path + Self.spoolSuffix, appending: true)
-        (isDurable, spooledBytes, checkpointedBytes) = (true, 0, writer.flushedBytes)
+        isDurable = true
+        spooledBytes = 0
+        checkpointedBytes = writer.flushedBytes
     }
 
     private func replaySpool() throws(SinkError) {

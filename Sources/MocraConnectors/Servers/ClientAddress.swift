@@ -18,7 +18,9 @@ struct ClientAddress: Sendable {
 
     init(sqliteFile path: String, table: String) {
         kind = .sqlite
-        (place, database, target) = ("the table \(table) in \(path)", path, table)
+        place = "the table \(table) in \(path)"
+        database = path
+        target = table
     }
 
     /// Errors never quote the URL, because a malformed one may contain a password.

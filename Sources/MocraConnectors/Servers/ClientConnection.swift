@@ -107,7 +107,9 @@ final class ClientConnection: Sendable {
 
     /// Does not connect.
     init(_ address: ClientAddress, _ options: ClientOptions) {
-        (kind, self.options, client) = (address.kind, options, Client(address, options))
+        kind = address.kind
+        self.options = options
+        client = Client(address, options)
     }
 
     deinit {

@@ -132,7 +132,9 @@ struct DeclaredFiles: Sendable {
     private func advance(_ item: [UInt8], page: String?, step: String?, _ output: inout NodeOutput) throws {
         guard let (_, url, _) = Self.split(item) else { return output.emit(DeclaredValue.json(item)) }
         var request = try template.request(to: try WebURL(url), DeclaredInput(), page: page)
-        (request.node, request.isStep, request.dontFilter) = (Self.key, false, true)
+        request.node = Self.key
+        request.isStep = false
+        request.dontFilter = true
         request.meta[Self.itemKey] = String(decoding: item, as: UTF8.self)
         request.meta[Self.pageKey] = page
         request.meta[Self.stepKey] = step

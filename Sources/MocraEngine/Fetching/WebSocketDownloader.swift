@@ -38,7 +38,9 @@ public final class WebSocketDownloader: Sendable {
     /// Opens the request's WebSocket, and returns its messages as a response.
     public func answer(_ request: FetchRequest) async throws(FetchError) -> OwnedAnswer {
         var opening = request
-        (opening.method, opening.body, opening.timeoutMs) = ("GET", [], listensMs)
+        opening.method = "GET"
+        opening.body = []
+        opening.timeoutMs = listensMs
         opening.bodyBytesMax = opening.bodyBytesMax ?? bytesMax
         var socket = try await fetcher.webSocket(opening)
         if !request.body.isEmpty { try socket.send(.text(String(decoding: request.body, as: UTF8.self))) }

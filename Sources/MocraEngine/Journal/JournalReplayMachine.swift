@@ -45,7 +45,9 @@ struct JournalReplayMachine {
             }
         } catch {
             guard position.isPartial else { throw error }
-            (position, chunks, defect) = (JournalPosition(offset: offset), [], error)
+            position = JournalPosition(offset: offset)
+            chunks = []
+            defect = error
             // The record may start the next snapshot.
             _ = try self.read(record)
             return .discard
@@ -55,7 +57,9 @@ struct JournalReplayMachine {
         position.bytesSinceSnapshot += record.payload.count + Self.overheadBytes
         switch record.kind {
         case .marker:
-            (position.epoch, position.snapshotOffset, chunks) = (record.epoch, nil, [])
+            position.epoch = record.epoch
+            position.snapshotOffset = nil
+            chunks = []
         case .chunk:
             chunks += record.payload
             return .none
@@ -69,7 +73,9 @@ struct JournalReplayMachine {
             if position.isPartial { return .save(payload: rows) }
         case .snapshotEnd:
             position.baseOffset = position.snapshotOffset ?? position.baseOffset
-            (position.snapshotOffset, position.isPartial, position.bytesSinceSnapshot) = (nil, false, 0)
+            position.snapshotOffset = nil
+            position.isPartial = false
+            position.bytesSinceSnapshot = 0
         }
         return .save(payload: [])
     }

@@ -128,7 +128,9 @@ struct SiteSitemap: Node {
         guard let first = response.redirectChain.first, first.path != response.url.path, response.isHTML
         else { return [] }
         var request = Request(response.url)
-        (request.node, request.isStep, request.dontFilter) = (SitePage.key, false, true)
+        request.node = SitePage.key
+        request.isStep = false
+        request.dontFilter = true
         return [request]
     }
 

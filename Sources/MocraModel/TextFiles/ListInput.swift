@@ -50,7 +50,9 @@ package struct ListInput: Sendable, Equatable {
             self.problem = HumanText.printable(error.message)
             if text.contains("@") { text = Redaction.text(text) }
         }
-        (self.line, textJSON, columnsJSON) = (line, Self.json(text), columns)
+        self.line = line
+        textJSON = Self.json(text)
+        columnsJSON = columns
     }
 
     /// Decodes the stored form that the `encoded` property produces. Returns nil for any other string.
@@ -60,8 +62,13 @@ package struct ListInput: Sendable, Equatable {
         guard parts.count == 7, let url = try? WebURL(parts[0]), let line = Int(parts[1]),
             let attempt = Int(parts[2])
         else { return nil }
-        (self.url, self.line, self.attempt, isBareDomain) = (url, line, attempt, parts[3] == "1")
-        (problem, textJSON, columnsJSON) = (parts[4], parts[5], parts[6])
+        self.url = url
+        self.line = line
+        self.attempt = attempt
+        isBareDomain = parts[3] == "1"
+        problem = parts[4]
+        textJSON = parts[5]
+        columnsJSON = parts[6]
     }
 
     /// The input of a list's request, or of a redirect that it led to.

@@ -260,7 +260,9 @@ extension RunRecord {
     /// The record for a node that has none of the run's state.
     fileprivate var restarted: RunRecord {
         var record = self
-        (record.figures, record.deadLetters, record.isCancelled) = (RunFigures(), 0, nil)
+        record.figures = RunFigures()
+        record.deadLetters = 0
+        record.isCancelled = nil
         return record
     }
 }

@@ -22,9 +22,9 @@ extension RunProgress {
     fileprivate init(_ figures: RunFigures) {
         self.init()
         (elapsedMs, suspended) = (figures.durationMs, figures.suspended)
-        (counters.pages, counters.requests, counters.retries) = (
-            figures.pages, figures.requests, figures.retries
-        )
+        counters.pages = figures.pages
+        counters.requests = figures.requests
+        counters.retries = figures.retries
         (counters.items, counters.bytes) = (figures.items, figures.bytes)
         for index in 0...5 {
             counters.statusClasses[index] = figures.statusClasses[index == 0 ? "other" : "\(index)xx"] ?? 0
@@ -36,8 +36,12 @@ extension RunProgress {
             if let reason = SkipReason(rawValue: name) { skips[reason] = count }
         }
         let counts = figures.ledger
-        (ledger.discovered, ledger.done, ledger.queued) = (counts.discovered, counts.done, counts.queued)
-        (ledger.leased, ledger.filtered, ledger.dead) = (counts.leased, counts.filtered, counts.dead)
+        ledger.discovered = counts.discovered
+        ledger.done = counts.done
+        ledger.queued = counts.queued
+        ledger.leased = counts.leased
+        ledger.filtered = counts.filtered
+        ledger.dead = counts.dead
         ledger.duplicates = figures.duplicates ?? 0
         counters.wireBytes = figures.wireBytes ?? 0
         changes = figures.changes

@@ -444,7 +444,9 @@ struct RunTableMachine: Sendable {
         guard var record = runs[id] else { return .none }
         switch record.state {
         case .queued, .suspended:
-            (record.state, record.endedAt, record.isCancelling) = (.cancelled, now.description, nil)
+            record.state = .cancelled
+            record.endedAt = now.description
+            record.isCancelling = nil
             put(record)
             return .done
         case .running:

@@ -179,7 +179,9 @@ actor OpenShard {
         let task = Task {
             ended(session, of: run.id, await session.run(in: store, lease: lease, hosts: hosts, isNew: isNew))
         }
-        (part.session, part.isClosed, part.activity) = ((session, task), false, nil)
+        part.session = (session, task)
+        part.isClosed = false
+        part.activity = nil
         part.starts += 1
         if case let changed = context.manager.setup.changedModules(of: run), !changed.isEmpty {
             part.changedModules = changed
@@ -190,7 +192,9 @@ actor OpenShard {
         idleSince = .now()
         guard var part = parts[id] else { return }
         defer { parts[id] = part }
-        (part.session, part.activity, part.deadLetterCount) = (nil, session.part.activity, nil)
+        part.session = nil
+        part.activity = session.part.activity
+        part.deadLetterCount = nil
         part.totals = result.totals ?? part.totals
         if session.isStream, let reason = result.end.failure(wasStopped: session.stop != nil) {
             let openMs = context.manager.setup.configuration.limits.breakerOpenMs

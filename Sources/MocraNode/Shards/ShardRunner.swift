@@ -343,7 +343,9 @@ actor ShardRunner {
         let again = problem == nil ? "" : " again"
         context.log.info(
             "shard \(index) is available\(again), after \(ownedAt.milliseconds(to: .now())) ms")
-        (problem, isDamaged, retryMs) = (nil, false, Self.backoffMs.lowerBound)
+        problem = nil
+        isDamaged = false
+        retryMs = Self.backoffMs.lowerBound
         snapshotsFrom = LoopInstant.now().advanced(byMs: Self.resumeMs)
         (upkeepAt, isTruncated) = (snapshotsFrom, false)
     }
@@ -355,7 +357,9 @@ actor ShardRunner {
         if let failure = shard.journal.failure, failure != .fenced { failed(failure) }
         await shard.close(grace: grace)
         await upkeep?.value
-        (self.shard, isClosing, ownedAt) = (nil, false, .now())
+        self.shard = nil
+        isClosing = false
+        ownedAt = .now()
         idleSince = shard.hosts.lastRequestAt ?? .now()
         context.log.info("shard \(index) is closed, after \(startedAt.milliseconds(to: .now())) ms")
     }

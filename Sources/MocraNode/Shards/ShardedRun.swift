@@ -47,7 +47,10 @@ struct ShardedRun {
         record.starts += 1
         // The hook must see the work that an operator added while it ran.
         if run.isReopened == true { record.isInPostProcess = nil }
-        (self.context, member, self.epoch, self.record) = (context, owner, epoch, record)
+        self.context = context
+        member = owner
+        self.epoch = epoch
+        self.record = record
         termination = RunTerminationMachine(home: ShardMap.home(ofRun: run.id, count: context.count))
         let modules = context.manager.setup.modules.filter { [record] in record.modules.contains($0.name) }
         sweep = ShardSweep(tracksChanges: modules.contains(where: \.traits.tracksChanges))
@@ -88,7 +91,9 @@ struct ShardedRun {
         await missingOutput.check(isFinal: true, of: id, context)
         record.figures.warnings = missingOutput.adding(to: record.figures.warnings ?? [])
         guard await writeManifests(end), await postProcess(end) else { return }
-        (record.state, record.reason, record.isCancelled) = (end.state, end.reason, nil)
+        record.state = end.state
+        record.reason = end.reason
+        record.isCancelled = nil
         (record.isInPostProcess, record.isCancelling) = (nil, nil)
         record.endedAt = WallClockInstant.now().description
         guard await insist(on: ControlRun.Phase(end.state)) else { return }

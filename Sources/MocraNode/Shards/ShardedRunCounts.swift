@@ -24,7 +24,9 @@ final class ShardedRunCounts: Sendable {
 
         init?(_ run: ControlRun) {
             guard let record = RunRecord(run) else { return nil }
-            (self.run, state, modules) = (run, record.state, record.modules.joined(separator: "+"))
+            self.run = run
+            state = record.state
+            modules = record.modules.joined(separator: "+")
             (account, deadLetters) = (record.account, record.deadLetters)
             isBlocked = record.state == .running && record.reason != nil
         }

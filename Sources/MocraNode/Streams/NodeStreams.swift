@@ -12,7 +12,9 @@ struct NodeStreams: Sendable {
         /// Starts the stream's run.
         var order: RunOrder {
             var order = RunOrder(modules: [module])
-            (order.account, order.isStream, order.mayShed) = (account, true, false)
+            order.account = account
+            order.isStream = true
+            order.mayShed = false
             return order
         }
     }

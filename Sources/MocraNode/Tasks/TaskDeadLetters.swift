@@ -27,7 +27,9 @@ actor TaskDeadLetters {
     private var waiters: [CheckedContinuation<Void, Never>] = []
 
     init(name: String, _ broker: any Broker, _ channel: ChannelConfiguration, _ log: Logger) {
-        (topic, taskTopic, streamTopic) = ("\(name).dlq", "\(name).task", "\(name).stream")
+        topic = "\(name).dlq"
+        taskTopic = "\(name).task"
+        streamTopic = "\(name).stream"
         self.broker = broker
         self.channel = channel
         self.log = log

@@ -283,7 +283,9 @@ final class S3Client: Sendable {
             do throws(AWSError) {
                 let value = try await attempt()
                 let wasInTrouble = state.withLock { state in
-                    (state.hasSucceeded, state.progressAt, state.lastError) = (true, .now(), nil)
+                    state.hasSucceeded = true
+                    state.progressAt = .now()
+                    state.lastError = nil
                     return exchange(&state.isInTrouble, with: false)
                 }
                 if wasInTrouble { onTrouble(nil) }

@@ -44,7 +44,9 @@ struct PaginationHistory {
         lastItems = meta[Self.itemsKey]
         bodyPosition = meta[Self.positionKey]
         let mode = meta[Self.modeKey] ?? ""
-        (countsRows, usesGet, isProbe) = (mode.contains("r"), mode.contains("g"), mode.contains("p"))
+        countsRows = mode.contains("r")
+        usesGet = mode.contains("g")
+        isProbe = mode.contains("p")
         let rows = (meta[Self.rowsKey] ?? "").split(separator: " ").compactMap { UInt64($0, radix: 36) }
         (rowCount, edgeRows) = (Int(clamping: rows.first ?? 0), Array(rows.dropFirst()))
         seen = (meta[Self.seenKey] ?? "").split(separator: " ").compactMap { UInt64($0, radix: 36) }

@@ -87,7 +87,9 @@ final class BodySaver: Sendable {
     ) async throws(FetchError) -> OwnedAnswer {
         let startedAt = LoopInstant.now()
         var unlimited = request
-        (unlimited.timeoutMs, unlimited.bodyBytesMax, unlimited.mediaBytesMax) = (Self.dayMs, 1 << 60, nil)
+        unlimited.timeoutMs = Self.dayMs
+        unlimited.bodyBytesMax = 1 << 60
+        unlimited.mediaBytesMax = nil
         var stream = try await loop.stream(unlimited)
         // A stream does not report when its request was sent, so `requested` is called once the response
         // begins.

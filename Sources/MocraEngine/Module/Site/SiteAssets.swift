@@ -63,7 +63,9 @@ struct SiteAsset: Node {
         if response.isHTML, context.isInScope {
             // The URL now counts as seen, so no link would bring it to the page step.
             var request = Request(response.url)
-            (request.node, request.isStep, request.dontFilter) = (SitePage.key, false, true)
+            request.node = SitePage.key
+            request.isStep = false
+            request.dontFilter = true
             output.follow(request)
             return output
         }

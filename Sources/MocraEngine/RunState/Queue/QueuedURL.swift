@@ -21,7 +21,9 @@ struct QueuedURL: Sendable {
     var hold: HoldReason?
 
     init(_ candidate: FrontierStore.Candidate, at place: StoredPlace, notBefore: WallClockInstant?) {
-        (source, self.place, self.notBefore) = (.found(candidate), place, notBefore)
+        source = .found(candidate)
+        self.place = place
+        self.notBefore = notBefore
     }
 
     init(_ links: PlainLinks, _ index: Int, at place: StoredPlace) {

@@ -69,7 +69,9 @@ struct ChangeRecorder {
         case .gone: recordGone()
         case .notModified: try recordNotModified()
         case .content where isEmptiedList, .permanentRedirect where isEmptiedList:
-            (isRead, page.isFailing, page.validators) = (false, true, Validators())
+            isRead = false
+            page.isFailing = true
+            page.validators = Validators()
             items.result.warnings.append(.listEmptied(url))
         case .content, .permanentRedirect, .temporaryRedirect: isRead = try recordContent()
         }
@@ -112,7 +114,9 @@ struct ChangeRecorder {
         // A seed that has led to pages and is now missing suggests a broken site, not an empty list.
         page.isFailing = visit.page.isStart && page.hasLinks && now - page.goneSince < HistoryPass.horizonMs
         if page.itemCount > page.unkeyedCount { page.isList = true }
-        (page.itemCount, page.hasContent, page.validators) = (page.unkeyedCount, false, Validators())
+        page.itemCount = page.unkeyedCount
+        page.hasContent = false
+        page.validators = Validators()
         page.isHeld = false
     }
 

@@ -69,7 +69,9 @@ struct ItemRecorder {
         item.seenAt = now
         item.misses = 0
         item.missedAt = 0
-        (item.page, item.host, item.scope) = (page.hash, String(url.host), pass.scope)
+        item.page = page.hash
+        item.host = String(url.host)
+        item.scope = pass.scope
     }
 
     private mutating func emit(

@@ -37,7 +37,9 @@ package struct RevisitMachine: Sendable {
         let limitMs = 366 * Double(Self.dayMs)
         let shortest = min(limitMs, max(100, range.lowerBound / .milliseconds(1)))
         let longest = min(limitMs, max(shortest, range.upperBound / .milliseconds(1)))
-        (minMs, maxMs, scaleMs) = (Int64(shortest), Int64(longest), (shortest * longest).squareRoot() / 3)
+        minMs = Int64(shortest)
+        maxMs = Int64(longest)
+        scaleMs = (shortest * longest).squareRoot() / 3
     }
 
     /// A page was read. Returns the time until its next visit.

@@ -27,7 +27,10 @@ struct TaskResult: JSONRepresentable {
     }
 
     init(refused tag: TaskTag, reason: String, at now: WallClockInstant) {
-        (self.tag, state, acceptedAt, endedAt) = (tag, .refused, nil, now)
+        self.tag = tag
+        state = .refused
+        acceptedAt = nil
+        endedAt = now
         own = TaskPage(error: "invalid_task", message: reason)
     }
 
@@ -35,7 +38,9 @@ struct TaskResult: JSONRepresentable {
         _ tag: TaskTag, _ pages: some Sequence<TaskPage>, acceptedAt: WallClockInstant,
         at now: WallClockInstant
     ) {
-        (self.tag, self.acceptedAt, endedAt) = (tag, acceptedAt, now)
+        self.tag = tag
+        self.acceptedAt = acceptedAt
+        endedAt = now
         var counts: (pages: Int, failed: Int, items: Int) = (0, 0, 0)
         var (isIncomplete, isCancelled) = (false, false)
         for page in pages {

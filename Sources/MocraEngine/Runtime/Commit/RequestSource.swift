@@ -20,14 +20,18 @@ struct RequestSource {
 
     init(_ page: RequestEntry<PendingRequest>) {
         let pending = page.payload
-        (module, node, laps) = (pending.moduleIndex, pending.nodeIndex, pending.laps)
+        module = pending.moduleIndex
+        node = pending.nodeIndex
+        laps = pending.laps
         depth = page.depth + 1
         stayDepth = page.depth
         parent = pending.request.url
     }
 
     init(_ input: StepInput) {
-        (module, node, laps) = (input.moduleIndex, input.nodeIndex, UInt16(clamping: input.laps))
+        module = input.moduleIndex
+        node = input.nodeIndex
+        laps = UInt16(clamping: input.laps)
         depth = input.depth
         stayDepth = input.depth
         parent = input.parent

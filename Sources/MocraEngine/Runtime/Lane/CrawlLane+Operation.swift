@@ -39,7 +39,9 @@ extension CrawlLane {
         var look = frontier.hosts.look(at: index, now)
         look.hasMore = commitPath.hasStoredURLs(host: look.host)
         let fetches = statistics.hostTimings[index]
-        (look.fetches, look.meanMs, look.maxMs) = (fetches.count, fetches.meanMs, fetches.maxMs)
+        look.fetches = fetches.count
+        look.meanMs = fetches.meanMs
+        look.maxMs = fetches.maxMs
         if look.queued > 0 || look.hasMore {
             look.ageMs = (fetches.answeredAt ?? statistics.startedAt).milliseconds(to: now)
         }

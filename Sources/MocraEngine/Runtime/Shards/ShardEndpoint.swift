@@ -13,7 +13,10 @@ struct ShardEndpoint: Sendable {
         guard let part = (context.lifeCycle as? ShardLifeCycle)?.part, let durable = context.durable else {
             return nil
         }
-        (lane, self.context, self.part, self.durable) = (lanes[0], context, part, durable)
+        lane = lanes[0]
+        self.context = context
+        self.part = part
+        self.durable = durable
         self.features = features
     }
 

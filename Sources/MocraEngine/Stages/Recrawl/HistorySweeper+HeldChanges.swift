@@ -78,7 +78,10 @@ extension HistorySweeper {
             request: page.request, result: exchange(&result, with: HistoryResult()))
         try items.record(change.item)
         result = items.result
-        (page.isHeld, page.isFailing, page.sentAt, page.changedAt) = (false, false, items.now, items.now)
+        page.isHeld = false
+        page.isFailing = false
+        page.sentAt = items.now
+        page.changedAt = items.now
         rows.put(pageKey, page)
         rows.put(pass.keys.row(.sketch, id), SketchRow(change.sketch))
         rows.delete(key)
