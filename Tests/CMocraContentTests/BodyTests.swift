@@ -1,4 +1,4 @@
-// Selection chooses the body of a page, and keeps what is in it.
+// Main-content selection finds a page's body text and keeps all of its parts.
 import CMocraContent
 import Testing
 
@@ -16,7 +16,7 @@ private func article(_ part: String, head: String = "") -> String {
     """
 }
 
-/// An article whose parts have random names, and numbers that count up.
+/// An article whose elements have random names, and whose parts are numbered in order.
 private struct RandomArticle {
     private static let names = """
         share social related sidebar aside ad promo banner footer no-footer nav menu comment widget cookie \

@@ -1,4 +1,5 @@
-// Controls and links remove only themselves, declared text is content, and the rest of a loss is counted.
+// Main-content extraction drops controls and links but not the text beside them. It keeps text that
+// structured data declares as content, and counts the text that it leaves out.
 import Testing
 
 private let sentences = [

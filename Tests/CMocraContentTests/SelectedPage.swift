@@ -6,7 +6,7 @@ import TestSupport
 /// The main content, as Markdown, and the metadata of a page. The input ends at a guard page.
 struct SelectedPage {
     private(set) var markdown = ""
-    /// By the name of the field. Missing fields are left out.
+    /// Keyed by field name. Missing fields are omitted.
     private(set) var metadata: [String: String] = [:]
     /// The number of hidden elements that the selection asks a writer to show.
     private(set) var revealed = 0

@@ -13,7 +13,7 @@ private func paragraphs(_ range: Range<Int>) -> String {
     tides[range].map { "<p>\($0)</p>" }.joined()
 }
 
-/// A page in a site's frame, whose texts all have the word "Frame".
+/// A page inside a site's boilerplate. Every boilerplate text contains the word "Frame".
 private func site(_ title: String, _ content: String) -> String {
     func links(_ name: String) -> String {
         (1...8).map { "<li><a href='/\(name)/\($0)'>Frame \(name) \($0)</a></li>" }.joined()

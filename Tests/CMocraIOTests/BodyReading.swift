@@ -2,7 +2,7 @@
 import CMocraIO
 import TestSupport
 
-/// How a body begins.
+/// The framing of a body.
 enum BodyFraming: Sendable {
     case none
     case length(UInt64)
@@ -111,7 +111,7 @@ struct BodyReader {
         }
     }
 
-    /// After the end, and after an error, more bytes change nothing.
+    /// Checks that the end state and error states are sticky: further bytes change nothing.
     private func checkSticks(_ body: inout mocra_http1_body, _ outcome: inout BodyOutcome) {
         guard outcome.status != "MORE" else { return }
         var later = BodyOutcome(status: "")

@@ -73,7 +73,7 @@ import Testing
         Step(
             state: MOCRA_CONNECTION_NEGOTIATING, event: MOCRA_EVENT_END, next: MOCRA_CONNECTION_CLOSING,
             actions: MOCRA_ACTION_FAIL | MOCRA_ACTION_CLOSE, error: MOCRA_ERR_PROXY_PROTOCOL),
-        // The connection that broke is the proxy's.
+        // The failed connection is the one to the proxy.
         Step(
             state: MOCRA_CONNECTION_NEGOTIATING, event: MOCRA_EVENT_FAILED, next: MOCRA_CONNECTION_CLOSING,
             actions: MOCRA_ACTION_FAIL | MOCRA_ACTION_CLOSE, error: MOCRA_ERR_PROXY_PROTOCOL),

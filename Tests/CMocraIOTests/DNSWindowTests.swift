@@ -2,7 +2,7 @@ import CMocraIO
 import TestSupport
 import Testing
 
-/// A client with endless names and two attempts of 2 s each, against a resolver on virtual time.
+/// A client that keeps looking up names on virtual time. Each lookup has two attempts of 2 s.
 private struct Simulation {
     var limitPerSecond = Double.infinity
     var loss = 0.01
@@ -29,7 +29,7 @@ private struct Simulation {
         unsafe mocra_dns_window_init(&window, 2_000_000_000)
     }
 
-    /// Counts `answered` and `failed` afresh.
+    /// Resets `answered` and `failed`, then runs the simulation.
     mutating func run(seconds: Int) {
         (answered, failed) = (0, 0)
         for _ in 0..<seconds * 100 {

@@ -165,7 +165,7 @@ struct DecodeTests {
 
     @Test("a decompression bomb is stopped soon after it exceeds the ratio limit")
     func bomb() {
-        // 5 MB out of 33 KB: 159 to 1.
+        // 33 KB expand to 5 MB, a ratio of 159 to 1.
         let deflated = Deflate.zeros(matches: 20_000)
         let plainCount = 1 + 258 * 20_000
         for ratio in [1, 10, 100, 158] as [UInt32] {

@@ -52,8 +52,8 @@ struct Decoding {
         self.way = way
     }
 
-    /// Feeds `bytes` in pieces (whole when nil), then finishes. The output has room for `room` bytes at
-    /// first.
+    /// Feeds `bytes` in pieces (all at once if nil), then finishes. `room` is the initial capacity of the
+    /// output, in bytes.
     func decode(_ bytes: [UInt8], pieces: [Int]? = nil, room: Int = 0) -> Decoded {
         var created: OpaquePointer?
         let coding = codings.reversed().reduce(0) { $0 << MOCRA_CODING_BITS | $1.rawValue }
@@ -81,7 +81,7 @@ struct Decoding {
         return Decoded(status: name(finish), bytes: decoded)
     }
 
-    /// Whole, byte by byte, in two at every `step` bytes of a short body, and in random pieces.
+    /// Checks the body whole, byte by byte, in random pieces, and split every `step` bytes (37 if long).
     func expectAtEverySplit(_ bytes: [UInt8], _ expected: Decoded, step: Int = 1) {
         let count = bytes.count
         var random = SeededRandom(seed: 5)

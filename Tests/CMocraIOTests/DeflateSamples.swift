@@ -1,7 +1,7 @@
 // Deflate streams from a small encoder that is independent of zlib, and one stream from zlib.
 import FoundationEssentials
 
-/// Encoders just good enough to feed a decoder.
+/// Minimal encoders that produce input for the decoder tests.
 enum Deflate {
     /// Stored blocks (RFC 1951 §3.2.4) of at most `block` bytes.
     static func stored(_ bytes: [UInt8], block: Int = 65535) -> [UInt8] {
@@ -19,7 +19,7 @@ enum Deflate {
         return out
     }
 
-    /// `1 + 258 × matches` zero bytes in one block with fixed codes (RFC 1951 §3.2.6): 159 bytes out of one.
+    /// `1 + 258 × matches` zero bytes in one block with fixed codes (RFC 1951 §3.2.6). The ratio is 159:1.
     static func zeros(matches: Int) -> [UInt8] {
         var bits = BitWriter()
         bits.write(0b011, 3)

@@ -14,7 +14,7 @@ struct DriverLifecycleTests {
 
     // MARK: Cancelling
 
-    /// Each operation that waits is cancelled before or after it reached the kernel, and completes once.
+    /// Each pending operation is cancelled before or after it reaches the kernel, and completes once.
     @Test(
         "a cancelled pending I/O operation completes once, with ECANCELED", arguments: DriverChoice.allCases,
         [false, true])
@@ -190,7 +190,7 @@ struct DriverLifecycleTests {
         #expect(events.results(Self.send, slot: 1) == [-EBADF])
     }
 
-    // MARK: Many
+    // MARK: Many sockets
 
     /// More operations than the submission queue has entries, and more completions than the completion queue.
     @Test("simultaneous operations on thousands of sockets all complete", arguments: DriverChoice.allCases)
@@ -289,9 +289,9 @@ struct DriverLifecycleTests {
     }
 }
 
-/// Keeps a driver until nobody wakes it any more.
+/// Keeps a driver alive until the other thread has stopped waking it.
 ///
-/// Guard of `@unchecked Sendable`: it is only let go, after the thread that used it has ended.
+/// Guard of `@unchecked Sendable`: the receiver only releases it, after the driver's thread has ended.
 private struct KeptDriver: @unchecked Sendable {
     let driver: Driver
 }

@@ -5,7 +5,7 @@ import Glibc
 import TestSupport
 import Testing
 
-/// A broken connection is an error, not a signal.
+/// Makes a send on a broken connection return an error instead of raising SIGPIPE.
 let noSignal = Int32(MSG_NOSIGNAL)
 
 /// Each driver and io_uring fallback. The raw value names the feature to disable.
@@ -44,7 +44,7 @@ struct DriverEvent: Equatable {
 /// A driver, used only on the thread that made it. Like the loop, it re-arms unfinished receives.
 @safe final class Driver {
     let pointer: OpaquePointer
-    /// Buffers are kept instead of given back.
+    /// If true, receive buffers are not returned to the pool.
     var keepsBuffers = false
     var kept: [UInt16] = []
     private(set) var wakes = 0

@@ -28,7 +28,7 @@ struct BodyCase: Sendable, CustomTestStringConvertible {
         return BodyCase(name: name, bytes: latin1(text), framing: framing, expected: expected)
     }
 
-    /// A chunked body that is refused after `payload`.
+    /// A chunked body that fails to parse after yielding `payload`.
     static func refuses(
         _ text: String, payload: String = "", error: String = "CHUNK_SYNTAX", name: String? = nil
     ) -> BodyCase {
@@ -76,7 +76,7 @@ struct HTTP1BodyTests {
             "0\r\n" + String(repeating: "t", count: trailersMax - 4) + "\r\n\r\n", payload: ""),
     ]
 
-    /// Chunks of one byte with 840 bytes of extension each: 81 of them bring more than 64 KiB too many.
+    /// One-byte chunks with an 840-byte extension each. 81 of them exceed the 64 KiB limit on overhead.
     private static func excess(_ chunks: Int) -> String {
         String(repeating: "1;" + String(repeating: "e", count: 840) + "\r\nx\r\n", count: chunks)
     }

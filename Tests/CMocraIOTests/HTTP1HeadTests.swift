@@ -12,7 +12,7 @@ struct HeadCase: Sendable, CustomTestStringConvertible {
 
     var testDescription: String { name }
 
-    /// A head that is accepted. `head.headBytes` is filled in here: all of `text` unless told otherwise.
+    /// A valid head. If `head.headBytes` is 0, it defaults to the length of `text`.
     static func accepts(
         _ name: String, _ text: String, _ head: ParsedHead, headRequest: Bool = false
     ) -> HeadCase {

@@ -10,7 +10,7 @@ struct MessageCase: Sendable, CustomTestStringConvertible {
     enum Outcome: Equatable, Sendable {
         /// Status, framing, the body, and whether the connection may be used again.
         case whole(Int, mocra_framing, String, keepAlive: Bool)
-        /// The body goes on until the connection ends.
+        /// The body continues until the connection closes.
         case open(Int, String)
         case more
         case failed(String)
@@ -113,7 +113,7 @@ struct HTTP1MessageTests {
     }
 }
 
-/// The messages.
+/// The test messages and their expected results.
 enum MessageTables {
     static let all = examples + lengths + folds + spaces + versions + chunks + codings
 

@@ -13,7 +13,7 @@ struct ParsedHead: Equatable, Sendable {
     var coding = MOCRA_CODING_IDENTITY
     var keepAlive = false
     var headers: [[String]] = []
-    /// Bytes of the head; everything behind it belongs to the body.
+    /// The head's length in bytes. Everything after it belongs to the body.
     var headBytes = 0
     var folded = false
 }
@@ -108,7 +108,7 @@ enum HeadOutcome: Equatable, Sendable {
         return parsed
     }
 
-    /// One character a byte, so that no two spans with different bytes compare equal.
+    /// Decodes as Latin-1, so that spans with different bytes never compare equal.
     private func text(_ span: mocra_span, _ data: UnsafeBufferPointer<UInt8>, _ headBytes: Int) -> String {
         let start = Int(span.offset)
         let end = start + Int(span.length)
@@ -124,7 +124,7 @@ enum HeadOutcome: Equatable, Sendable {
     }
 }
 
-/// The bytes of a text whose characters are all below U+0100, one each.
+/// Encodes a text as Latin-1. All its characters must be below U+0100.
 func latin1(_ text: String) -> [UInt8] {
     text.unicodeScalars.map { scalar in
         guard let byte = UInt8(exactly: scalar.value) else {

@@ -183,7 +183,7 @@ enum HeadTables {
                     headers: [["Content-Encoding", "gzip"], ["A", "b"], ["content-encoding", "br, zstd"]]))
         ]
 
-    /// Refused as soon as `bytesNeeded` bytes are there.
+    /// Each is rejected as soon as `bytesNeeded` bytes have arrived.
     static let notHTTP: [EarlyCase] = [
         EarlyCase(text: "SSH-2.0-OpenSSH_9.2", bytesNeeded: 1),
         EarlyCase(text: "\u{16}\u{3}\u{3}\0\u{7a}", bytesNeeded: 1),

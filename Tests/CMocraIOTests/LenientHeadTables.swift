@@ -38,7 +38,7 @@ enum LenientHeadTables {
         chunks(after: ["Connection", "keep-alive"], minorVersion: 0),
     ]
 
-    /// The length that follows the line still counts, and the connection is not reused.
+    /// A head with a malformed line. The Content-Length after it applies, but the connection is not reused.
     private static func line(_ line: String, _ headers: [[String]], folded: Bool = true) -> HeadCase {
         .accepts(
             line.debugDescription, "HTTP/1.1 200 OK\r\n\(line)\r\nContent-Length: 2\r\n\r\n",

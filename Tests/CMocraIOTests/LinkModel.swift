@@ -2,35 +2,35 @@ import CMocraIO
 import Glibc
 import TestSupport
 
-/// An endless list of sites behind one link, on virtual time. It counts fetches by their stage, so a window
-/// of 100,000 costs no more than one of 10.
+/// Simulates a crawl of unlimited sites over one network link, on virtual time. It only counts the fetches in
+/// each stage, so a window of 100,000 costs no more than one of 10.
 struct LinkModel {
     var mbitPerS = 10_000.0
     var roundTripS = 0.05
-    /// The router's tail-drop queue.
+    /// The size of the router's tail-drop queue, in seconds of delay.
     var bufferS = 0.1
-    /// Downloads of other programs, each of which gets a fair share.
+    /// The number of competing downloads, each of which gets a fair share of the link.
     var competitors = 0.0
-    /// Of packets, whatever the load.
+    /// The packet loss rate, independent of load.
     var loss = 0.0
     var thinkS = 0.3
     var pageBytes = 65_000.0
-    /// The most that a site sends per second.
+    /// The maximum transfer rate of one site.
     var siteBytesPerS = Double.infinity
-    /// Sites that drop every SYN.
+    /// The fraction of sites that drop every SYN.
     var deadShare = 0.0
     /// The size of a NAT table, which keeps a closed connection for 10 s.
     var natEntries = Int.max
-    /// The most fetches that the crawl can start.
+    /// The maximum number of fetches in flight.
     var workers = 200_000
     private(set) var window = mocra_window()
 
-    /// Totals over some time.
+    /// Totals for one call of `run`.
     struct Result {
         var seconds = 0.0
         var bytes = 0.0
         var pages = 0
-        /// Live sites that timed out, apart from those that the window has excused.
+        /// Connect timeouts of live sites, except those within 5 s after the window detected overload.
         var wrongTimeouts = 0
         var transferSeconds = 0.0
         var troubledSeconds = 0.0
@@ -47,7 +47,7 @@ struct LinkModel {
     private var sample = mocra_window_sample()
     private var waiting = 0
     private var transfers = 0
-    /// By the tick of their next SYN or their timeout.
+    /// Pending connections, keyed by the tick of their next SYN or their timeout.
     private var connecting: [Int: [(count: Int, syns: Int)]] = [:]
     private var connectingCount = 0
     private var deadUntil: [Int: Int] = [:]
@@ -78,7 +78,7 @@ struct LinkModel {
         return result
     }
 
-    /// Moves the bodies on, and returns the share of packets that are lost.
+    /// Advances the transfers by one tick, and returns the packet loss rate.
     private mutating func transfer(_ result: inout Result) -> Double {
         let started = draw(waiting, 1 - exp(-Self.tickS / (thinkS + 2 * (roundTripS + queueS))))
         waiting -= started
@@ -99,7 +99,7 @@ struct LinkModel {
         transfers -= done
         natFreed[tick + 10 * Self.ticksPerS, default: 0] += done
         natUsed -= natFreed.removeValue(forKey: tick) ?? 0
-        // The same law, solved for the loss that holds each transfer to its share.
+        // The Mathis formula, solved for the loss rate that limits each transfer to its fair share.
         let packets = fair * (roundTripS + queueS) / 1_448
         return loss + (isFull && queueS >= bufferS ? min(0.3, 0.3 / (packets * packets)) : 0)
     }
@@ -132,7 +132,7 @@ struct LinkModel {
 
     private mutating func note(connects: Int, isLate: Bool) {
         if !isLate, connects > 0 {
-            // The nearest of these sites, which are up to 100 ms farther away than the nearest of all.
+            // Sites add 0 to 100 ms of round-trip time. This samples the minimum over `connects` sites.
             let extraS = 0.1 * (1 - pow(Double.random(in: 0..<1, using: &random), 1 / Double(connects)))
             let ns = UInt64((roundTripS + queueS + extraS) * 1e9)
             sample.handshake_ns = sample.connects > sample.connects_late ? min(sample.handshake_ns, ns) : ns

@@ -1,9 +1,9 @@
-// The race over a host's addresses: what is tried when. Time is virtual, in milliseconds.
+// Connection racing over a host's addresses: the order and timing of attempts, on virtual time.
 import CMocraIO
 import Testing
 
 @Suite struct RaceMachineTests {
-    /// The machine with milliseconds, and its decisions as text.
+    /// Wraps the C state machine. It takes times in milliseconds, and returns actions as text.
     struct Race {
         private var race = mocra_race()
 
@@ -85,7 +85,7 @@ import Testing
         #expect(race.run(at: 1_000) == ["try 2 in 0, replacing", "wait until 1250"])
         #expect(race.run(at: 1_250) == ["try 3 in 1, replacing", "wait until 2000"])
         #expect(race.underWay == MOCRA_RACE_PLACES)
-        // Every address gets its turn within the usual time-out of 5 s.
+        // Every address is attempted within the usual 5 s timeout.
         #expect(race.run(at: 2_000).first == "try 4 in 0, replacing")
         #expect(race.run(at: 2_250).first == "try 5 in 1, replacing")
         #expect(race.run(at: 3_000).first == "try 6 in 0, replacing")

@@ -6,7 +6,7 @@ import Testing
     private static let seeds = TestSize.first(1, of: [1, 2, 3] as [UInt64])
     private static let workers = 1_536
 
-    /// A model after its start, and the results of the next 100 s.
+    /// Warms a model up for 20 s, and returns it with the results of the next 100 s.
     private func settle(_ seed: UInt64, _ change: (inout LinkModel) -> Void) -> (LinkModel, LinkModel.Result)
     {
         var model = LinkModel(seed: seed)

@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Fetches given up", .needsRing, .serialized, .timeLimit(.minutes(10)))
 struct FetchCancellationTests {
-    /// Answers in many pieces over a few milliseconds, so that a cancellation can come between any two.
+    /// Responds in many pieces over a few milliseconds, so that a cancellation can fall between any two.
     private func slowOrigin() throws -> ScriptedOrigin {
         try ScriptedOrigin { request in
             if request.target == "/hold" { return [.hold] }
@@ -62,7 +62,7 @@ struct FetchCancellationTests {
             }
             #expect(cancelled.value + finished.value == 1_000)
             #expect(cancelled.value > 100 && finished.value > 10, "\(cancelled.value) were cancelled")
-            // A leak would show now, as fewer than eight connections, sixteen buffers or all slots.
+            // Leaked connections, buffers or slots would make these fetches stall or fail.
             try await withThrowingTaskGroup(of: Int.self) { group in
                 for _ in 0..<200 { group.addTask { try await fetcher.get(origin.url("/quick")).body.count } }
                 for try await count in group { #expect(count == 400) }
@@ -90,7 +90,7 @@ struct FetchCancellationTests {
             task.cancel()
             gate.set(true)
             let kind = await task.result
-            // The wait for the gate may itself end by the cancellation.
+            // The cancellation may instead throw from the wait for the gate.
             if case .success(let kind) = kind { #expect(kind == .cancelled) }
             #expect(origin.requests.isEmpty)
         }
@@ -224,8 +224,8 @@ func anyAddress() -> FetchConfiguration {
     return configuration
 }
 
-/// Rings, sockets, events and loop threads of this process. Other descriptors and threads belong to the
-/// libraries below, which may open more of them at any time.
+/// This process's io_uring, socket and eventfd descriptors, and its loop threads. Other descriptors and
+/// threads belong to dependencies, which may open more at any time.
 @Sendable private func whatAFetcherOpens() throws -> [String] {
     try openFiles().filter { $0.contains("io_uring") || $0.hasPrefix("socket:") || $0.contains("eventfd") }
         + threadNames().filter { $0.hasPrefix("mocra-loop") }

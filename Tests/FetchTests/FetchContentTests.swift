@@ -57,7 +57,7 @@ struct FetchContentTests {
         }
     }
 
-    /// Pieces of content of odd sizes, `count` bytes in all.
+    /// A request body that streams `content` in pieces of irregular size.
     private static func pieces(of content: [UInt8], length: Int?) -> FetchContent {
         let position = Locked(0)
         return FetchContent(length: length) {

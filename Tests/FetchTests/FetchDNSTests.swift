@@ -313,7 +313,7 @@ struct FetchDNSTests {
             for index in 0..<200 {
                 #expect(try await fetcher.get("http://good\(index).\(suffix):\(origin.port)/").text == "ok")
             }
-            // 64 look-ups of one zone are in flight, two questions each. None has timed out.
+            // 64 lookups of one zone are in flight, with two queries each. None has timed out.
             #expect(server.questions.count { $0.name.contains(".tarpit.") } == 128)
             tarpit.cancel()
             await tarpit.value

@@ -9,7 +9,7 @@ struct FetchDecodingTests {
     /// Varied enough that its compression ratio stays below the bomb limit.
     private static let plain = Array((0..<20_000).map { "\($0 &* 7_919 % 10_007) " }.joined().utf8)
 
-    /// Each `Content-Encoding` and the body in it.
+    /// Each `Content-Encoding` value, with the body in that encoding.
     private static func samples(_ plain: [UInt8]) async throws -> [(name: String, body: [UInt8])] {
         try await onThread {
             let br = try Brotli.compress(plain)

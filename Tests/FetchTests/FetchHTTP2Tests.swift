@@ -1,4 +1,4 @@
-// HTTP/2 against a real nginx: streams, bodies both ways, limits, a server that goes away.
+// HTTP/2 against a real nginx: streams, request and response bodies, limits, and GOAWAY.
 import Foundation
 import MocraFastPath
 import TestSupport

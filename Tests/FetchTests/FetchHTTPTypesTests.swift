@@ -1,4 +1,4 @@
-// swift-http-types on both sides of a fetch. A `HeaderField` is ours, an `HTTPField` theirs.
+// Requests and responses with swift-http-types. `HeaderField` is mocra's type, and `HTTPField` the library's.
 import HTTPTypes
 import MocraFastPath
 import MocraFastPathTesting

@@ -191,8 +191,8 @@ struct FetchLoadTests {
     }
 }
 
-/// Where bytes stop being the pattern, which starts again after each `run` bytes. Compares whole patterns at
-/// a time, since a loop over 50 million bytes takes seconds without optimization.
+/// The offset of the first block that differs from the pattern, which restarts every `run` bytes. Uses
+/// memcmp, because a loop over 50 million bytes takes seconds without optimization.
 private func firstDifference(_ bytes: UnsafeRawBufferPointer, _ pattern: [UInt8], _ run: Int) -> Int? {
     var at = 0
     while at < bytes.count {

@@ -1,4 +1,4 @@
-// Bodies read while they arrive, over HTTP/1.1 and HTTP/2, from a real nginx: order, backpressure, ends.
+// Streamed response bodies from a real nginx, over HTTP/1.1 and HTTP/2: order, backpressure and termination.
 import Foundation
 import MocraFastPath
 import TestSupport
@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Streamed bodies", .needsRing, .serialized, .timeLimit(.minutes(10)))
 struct FetchStreamTests {
-    /// nginx with one large file, plain and as HTTP/2, and a scripted origin.
+    /// nginx serving one large file over HTTP/1.1 and HTTP/2, and a scripted origin.
     private final class Server: Sendable {
         static let size = 24 << 20
         let directory: TemporaryDirectory
@@ -42,7 +42,7 @@ struct FetchStreamTests {
         func url(http2: Bool, _ path: String) -> String { nginx.url(http2 ? 1 : 0) + path }
     }
 
-    /// Made once: writing and serving the large file takes a moment.
+    /// Shared by all tests, because writing the large file and starting nginx is slow.
     private static let shared = Task { try await onThread { try Server() } }
 
     private func server() async throws -> Server { try await Self.shared.value }

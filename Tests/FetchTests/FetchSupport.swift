@@ -24,7 +24,7 @@ extension Trait where Self == ConditionTrait {
     static var needsRing: Self { .enabled(if: RingSupport.isAvailable, "\(RingSupport.reason)") }
 }
 
-/// A response whose buffers were given back.
+/// A copy of a response, whose buffers have been released.
 struct Fetched: Sendable {
     var status: Int
     var fields: [HeaderField] = []
@@ -54,7 +54,7 @@ struct Fetched: Sendable {
 }
 
 extension Fetcher {
-    /// Fetches a URL and gives the buffers back.
+    /// Fetches a URL, copies the response and releases its buffers.
     func get(
         _ url: String, method: String = "GET", headers: [HeaderField] = [], body: [UInt8] = [],
         timeoutMs: Int? = nil

@@ -7,7 +7,7 @@ import Testing
 
 @Suite("TLS after the handshake", .needsRing, .timeLimit(.minutes(10)))
 struct FetchTLSPeerTests {
-    /// A server for a number of connections, one after the other, on a thread of its own.
+    /// A TLS server on its own thread, which serves a fixed number of connections sequentially.
     private struct Peer {
         let url: String
         let report: Task<mocra_tls_peer_report, any Error>

@@ -1,4 +1,4 @@
-// Resumption, versions, client certificates, alerts and endings, against openssl's own server and scripts.
+// TLS resumption, versions, client certificates, alerts and shutdown, against s_server and scripted servers.
 import MocraFastPath
 import TestSupport
 import Testing

@@ -183,7 +183,7 @@ struct HostileOriginTests {
         }
     }
 
-    /// Whether a second fetch comes over the first one's connection.
+    /// Checks whether a second fetch reuses the first one's connection.
     private static func expectReuse(
         _ behaviour: HostileBehaviour, _ origin: ScriptedOrigin, _ fetcher: Fetcher
     )

@@ -1,11 +1,11 @@
-// Servers that the web runs on: nginx, Apache httpd, HAProxy and Python's http.server, each with its own
-// habits of framing, compression and connections. Hostile servers are in HostileOriginTests.
+// Fetches from common web servers: nginx, Apache httpd, HAProxy and Python's http.server. They differ in
+// framing, compression and connection handling. Hostile servers are in HostileOriginTests.
 import Foundation
 import MocraFastPath
 import TestSupport
 import Testing
 
-/// Files that every server gets.
+/// The files that every server serves.
 private final class Site: Sendable {
     static let text = (0..<200_000).map { "\($0 &* 7_919 % 10_007) " }.joined()
     static let largeBytes = 50 << 20
@@ -68,7 +68,7 @@ struct RealServerTests {
         #expect(same.status == 304 && same.body.isEmpty && same.field("etag").map(opaque) == opaque(tag))
     }
 
-    /// 50 MiB: cut at a limit of 1 MiB, and whole.
+    /// Fetches a 50 MiB body, both truncated at a 1 MiB limit and in full.
     private func expectLargeBody(_ url: String, caFile: String? = nil) async throws {
         for limit in [1 << 20, Site.largeBytes] {
             try await withFetcher { configuration in

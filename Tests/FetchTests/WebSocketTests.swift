@@ -1,4 +1,4 @@
-// WebSockets to a real server, plain and over TLS: messages both ways, silence, refusals, ends.
+// WebSockets against a real server, plain and over TLS: messages, idle periods, failed handshakes, closing.
 import MocraFastPath
 import TestSupport
 import Testing

@@ -2,8 +2,8 @@
 // sources: MocraMessaging/Queue/Guarded.swift MocraMessaging/Backpressure/Blame.swift
 // modules: CDeflate COpenSSL CZlib CZstd
 // libraries: crypto deflate z zstd
-// libFuzzer entry for envelopes and messages: what is read is written in both codecs and reads back as the
-// same; the route says what the envelope says.
+// libFuzzer entry for envelopes and messages. Every decoded value survives a round trip in both codecs, and
+// `EnvelopeRoute` agrees with the fully decoded envelope.
 
 /// A stand-in for the declaration in MocraFastPath/IO, which would pull in all of CMocraIO.
 public struct HeaderField: Sendable, Hashable {

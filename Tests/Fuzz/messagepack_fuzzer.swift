@@ -1,6 +1,6 @@
 // sources: MocraMessaging/MessagePack
-// libFuzzer entry for the MessagePack reader: what is read as a tree is skipped to the same place, is written
-// again in no more bytes, and reads back as the same; the decoder takes no more than the reader does.
+// libFuzzer entry for the MessagePack reader. Reading and skipping a value end at the same offset. The value
+// survives a round trip without growing. The Codable decoder accepts only input that the reader can skip.
 
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzzOne(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {

@@ -1,13 +1,12 @@
 // sources: MocraFastPath/URL
 // modules: CXXHash CPSL
 // libraries: xxhash psl
-// libFuzzer entry for the URL parsers: what the fast one takes, alone or against a base, it takes again as it
-// is, and so does the Standard's in full; its parts make up the whole; the canonical form, by whatever rules,
-// is one that canonicalisation leaves as it is.
+// libFuzzer entry for the URL parsers. WebURL and URLRecord agree on http and https URLs, with or without a
+// base. Reparsing a URL does not change it, its components concatenate to the whole URL, and canonicalisation
+// is idempotent.
 //
-// An input is a reference, and behind its first newline a base. Each is also read as a link of a page in an
-// older encoding, which one the input's length says: a seed stays what it is, and the encoding is only one
-// more way to read it.
+// An input is a URL reference, optionally followed by a newline and a base URL. It is also parsed with a
+// query encoding. The input's length selects that encoding, so corpus files need no extra byte for it.
 
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzzOne(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {

@@ -24,7 +24,7 @@ private func checkValue(_ text: String) {
         precondition(!statement.reserved.contains(where: statement.allowed.contains))
         precondition(statement.value.unicodeScalars.count <= UsageStatement.textMax)
     }
-    // A further member extends any dictionary, and replaces only its own key.
+    // Appending a member to a valid dictionary keeps it valid, and changes only that member's key.
     guard var tokens = StructuredDictionary.tokens(in: text), text.utf8.contains(where: { $0 != 0x20 }) else {
         return
     }
@@ -32,7 +32,7 @@ private func checkValue(_ text: String) {
     precondition(StructuredDictionary.tokens(in: text + ", train-ai=n") == tokens)
 }
 
-/// The shortcut that spares a site's fetches never withholds what the rules permit.
+/// `reservesEverything`, which lets a crawl skip a site, must be false if the rules permit this path.
 private func check(_ rules: UsageRules, path: String) {
     var preferences = UsagePreferences()
     preferences.add(rules.statements(for: path[...]))

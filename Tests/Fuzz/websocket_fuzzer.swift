@@ -1,6 +1,6 @@
 // sources: MocraFastPath/WebSocket/WebSocketFrames.swift
-// libFuzzer entry for the frames of a WebSocket: cut into pieces they come to the same as in one, and no
-// message is over its limit. The first byte says how long the pieces are.
+// libFuzzer entry for WebSocket frames. Splitting the input does not change the result, and no message
+// exceeds the size limit. The first byte is the piece size.
 
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzzOne(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {

@@ -1,9 +1,9 @@
-// What the tests of the store share: bytes, rows and directories.
+// Shared helpers for store tests: byte encodings, row queries and temporary directories.
 import Foundation
 package import MocraStore
 package import TestSupport
 
-/// A directory for a store, and the store itself, which is closed with the last reference.
+/// A temporary directory in which a test can open a store.
 package struct StorePlace {
     package let directory: TemporaryDirectory
 
@@ -30,7 +30,7 @@ package struct StorePlace {
         try Data(bytes).write(to: URL(fileURLWithPath: path + "/" + name))
     }
 
-    /// A copy of the store's files in another place.
+    /// Copies the store's files to a new temporary directory.
     package func copy() throws -> StorePlace {
         let copy = try StorePlace()
         try FileManager.default.copyItem(atPath: path, toPath: copy.path)

@@ -4,7 +4,7 @@ import TestSupport
 
 @testable import MocraEngine
 
-/// A broker's partition in memory, with faults on request.
+/// An in-memory broker partition, with fault injection.
 final class MemoryLog: JournalLog {
     enum Fault: CaseIterable {
         case lostRecord, lostAcknowledgement, delayed, duplicated

@@ -260,7 +260,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         }
     }
 
-    /// Records that both the broker and the node with their copy lose cannot be recovered.
+    /// False if this node may hold the only remaining copy of records that the broker lost.
     private func mayLoseDisk(of node: Node) -> Bool {
         shortened.isEmpty && !unrepaired.contains { copy(of: $0, on: node)?.isIntact == true }
     }
@@ -289,7 +289,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         isolated.map(cutOff)
     }
 
-    /// What an operator does for a journal whose gap its owner cannot see, or has not seen yet.
+    /// Simulates an operator who recovers journals whose gap the owner cannot see, or has not seen yet.
     private func recoverShortenedJournals() throws {
         faultSteps = min(faultSteps, 0)
         for node in nodes where node !== isolated { recover(node) }

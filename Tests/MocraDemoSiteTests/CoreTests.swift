@@ -14,8 +14,8 @@ import Testing
         return DemoWeb(scenario: scenario, seed: seed, pages: pages, authorities: authorities, hosts: hosts)
     }
 
-    /// The response to every planned URL. It has three attempts for a URL whose response depends on the
-    /// attempt.
+    /// The response to every planned URL. If a response depends on the attempt number, the first three
+    /// attempts are included.
     static func bytes(_ web: DemoWeb) -> [String: [WireStep]] {
         let ordinary = web.authorities.indices.flatMap { site in
             (0..<web.pageCounts[site]).map { web.ordinaryURL(site, $0) }

@@ -1,4 +1,4 @@
-// A tiny blocking HTTP/1.1 client over POSIX sockets for these tests: one request a connection.
+// A minimal blocking HTTP/1.1 client over POSIX sockets, which sends one request per connection.
 // It shares no code with the site, so that a mistake there is not repeated here.
 import Glibc
 import TestSupport
@@ -28,8 +28,7 @@ struct PlainResponse {
 }
 
 enum PlainHTTPClient {
-    /// Sends one request with `Connection: close` unless told otherwise, and reads to the end of the
-    /// connection.
+    /// Sends one request, by default with `Connection: close`, and reads until the connection closes.
     static func get(
         _ host: String, _ port: Int, _ target: String, method: String = "GET", fields: [String] = [],
         userAgent: String = "mocra/0 (test)", hostField: String? = nil

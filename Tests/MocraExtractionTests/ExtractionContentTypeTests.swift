@@ -1,4 +1,4 @@
-// Content-Type fields as servers send them, and the guess for those that send none.
+// Parsing of Content-Type headers, and content sniffing for responses without one.
 import MocraExtraction
 import Testing
 

@@ -1,4 +1,4 @@
-// From bytes in any encoding to links and titles: byte order marks, labels, declarations, decoding.
+// Link and title extraction in any character encoding: byte order marks, labels, declarations and decoding.
 import Foundation
 import Glibc
 import MocraExtraction

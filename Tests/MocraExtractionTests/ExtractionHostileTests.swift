@@ -1,7 +1,7 @@
 import Foundation
 import MocraExtraction
 import MocraFastPath
-// Pages made to crash, to hang or to exhaust an extractor, and its bounds.
+// Tests the extractor's limits, with pages designed to crash it, hang it or exhaust its memory.
 import TestSupport
 import Testing
 
@@ -41,7 +41,7 @@ import Testing
 
     @Test("a page with thousands of unclosed elements keeps all its links")
     func deepButHonestPagesKeepTheirLinks() throws {
-        // Unclosed elements in each row of an old table come to thousands of levels.
+        // Legacy tables leave elements unclosed in each row, which nests them thousands of levels deep.
         let rows = repeated("<b><i><font><a href=x>", 2_000)
         let facts = try timed(rows)
         #expect(facts.links.count == 2_000)
@@ -177,7 +177,7 @@ import Testing
         .map { "<p class=row id=r\($0)>Row <b>\($0)</b>: <a href=\"row/\($0)?q=&eacute;\">link</a>" }
         .joined(separator: "\n")
 
-    /// A page of every construct, a little over 2 KB.
+    /// A page of just over 2 KB that uses every kind of markup.
     static let page = """
         <!DOCTYPE html>
         <html lang="en"><head><meta charset="utf-8"><title>A page &amp; its title – 日本語</title>

@@ -3,11 +3,11 @@ import MocraExtraction
 import MocraFastPath
 import Testing
 
-/// What the extraction tests share.
+/// Shared helpers for the extraction tests.
 enum Extraction {
     static let url: String = "https://site.example/dir/page.html"
 
-    /// The facts of a page, by default at `url`.
+    /// Extracts a page's `PageFacts`. The page's URL defaults to `url`.
     static func facts(
         _ bytes: [UInt8], at url: String = Extraction.url, charset: String? = nil,
         limits: ExtractionLimits = ExtractionLimits()

@@ -173,7 +173,7 @@ func refusal(_ make: () throws -> Void) -> (offset: Int, reason: String)? {
     }
 }
 
-/// The public test suite of the format, where its file is on this machine.
+/// The public JSONPath test suite, which runs only if its file is on this machine.
 @Suite struct JSONPathSuiteTests {
     private static let file = TestData.directory("jsonpath").map { $0 + "/cts.json" }
 

@@ -27,7 +27,7 @@ struct SitemapFilesTests {
         "https://shinpaideshou.wordpress.com/2017/04/25/"
         + "job-opening-reischauer-policy-research-fellow/"
 
-    /// File, format, the first locations, how many there are.
+    /// Each row has a file, its format, its first locations and the number of locations.
     private static let outcomes: [(String, SitemapFormat, [String], Int)] = [
         ("atom.xml", .atom, ["http://example.org/2003/12/13/atom03"], 1),
         ("do-not-visit.txt", .text, ["http://www.example.com/do-not-visit-here"], 1),

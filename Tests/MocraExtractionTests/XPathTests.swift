@@ -71,7 +71,7 @@ import Testing
             "\(String(describing: refusal))")
     }
 
-    /// A wide page, one tag with many attributes that is opened again and again, and many texts in a row.
+    /// The worst-case page for an expression: many siblings, attributes, reopened tags or text nodes.
     private static func costlyPage(for expression: String) -> String {
         switch expression {
         case "//b":

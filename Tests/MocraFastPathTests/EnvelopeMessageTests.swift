@@ -1,4 +1,4 @@
-// The messages in envelopes, the forms of payloads, and the store for large ones.
+// Tests the messages that envelopes carry, payload encodings, and the blob store for large payloads.
 
 import Glibc
 import MocraFastPath

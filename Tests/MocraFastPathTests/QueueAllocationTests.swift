@@ -167,7 +167,7 @@ struct QueueAllocationTests {
         var before: UInt64 = 0
         var (count, stalls) = (0, 0)
         while true {
-            // The loops can keep in step and never wait, so the receiver stalls until the sender has.
+            // The loops might run in lockstep and never wait, so the receiver stalls until the sender waits.
             if stalls < min(200, count / 256) {
                 stalls += 1
                 while queue.statistics.sendWaitCount < stalls { sched_yield() }

@@ -152,7 +152,7 @@ struct URLQueryEncodingParserTests {
         }
     }
 
-    // MARK: Where iconv has no such charset
+    // MARK: Charsets that iconv lacks
 
     @Test("no URL query encoding table is built for a charset that iconv lacks")
     func aCharsetThatIsNowhereHasNoIndex() {

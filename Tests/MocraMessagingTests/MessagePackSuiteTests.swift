@@ -40,7 +40,7 @@ private struct SuiteCase: Decodable, CustomTestStringConvertible {
     }
 }
 
-/// The bytes of "c5-00-00".
+/// Parses hexadecimal bytes, such as "c5-00-00".
 private func bytes(_ text: String) -> [UInt8] {
     text.split(separator: "-").compactMap { UInt8($0, radix: 16) }
 }
@@ -81,7 +81,7 @@ private func suite() throws -> [SuiteCase] {
     return try JSONDecoder().decode([String: [SuiteCase]].self, from: data).values.flatMap { $0 }
 }
 
-/// The number of a value, whatever its encoding.
+/// The numeric value, whatever its encoding.
 private func number(_ value: MessagePackValue) -> Double? {
     switch value {
     case .integer(let number): Double(exactly: number)

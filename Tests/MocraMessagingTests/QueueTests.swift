@@ -160,7 +160,7 @@ struct QueueTests {
                 queue.close()
             }
             for number in 0..<end {
-                // The sender waits with the element after the three in the queue, or has sent its last.
+                // The sender blocks once for each element after the first three, which fill the queue.
                 let waits = min(number + 1, end - 3)
                 #expect(try await queue.hasWaits(senders: waits))
                 #expect(sent.count <= number + 3)

@@ -46,7 +46,7 @@ struct RetryMachineTests {
             counts[RetrySchedule.fullJitter(baseMs: 10, maxMs: 10).waitMs(retry: 0, random: random.next())] +=
                 1
         }
-        // 2,000 each, with a standard deviation of 43.
+        // Each count has a mean of 2,000 and a standard deviation of 43.
         for count in counts { #expect((1_800...2_200).contains(count)) }
     }
 
@@ -117,7 +117,7 @@ struct RetryMachineTests {
         var machine = RetryMachine(
             .init(target: .init(schedule: .none, retriesMax: 3, budget: .init(ratio: 0.2, perSecondMin: 1))))
         var attempts = 0
-        // 100 requests a second for a minute; each attempt fails at once.
+        // 100 requests/s for a minute. Each attempt fails at once.
         for index in 0..<6_000 {
             let now = at(index * 10)
             machine.began(at: now)

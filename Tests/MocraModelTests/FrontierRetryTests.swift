@@ -1,4 +1,4 @@
-// Retry-After and HTTP dates, the verdict after a fetch, and host patterns: pure functions.
+// Tests pure functions: Retry-After and HTTP dates, response classification, redirects and host patterns.
 
 import MocraFastPath
 import TestSupport
@@ -50,7 +50,7 @@ struct FrontierRetryTests {
         }
     }
 
-    // MARK: The verdict
+    // MARK: Response classification
 
     private let machine = ResponseClassifier(
         errors: ErrorPolicyMachine(ErrorPolicy(requestMaxRetries: 3)), maxRedirects: 2)

@@ -17,7 +17,7 @@ final class SimulatedMember {
 
     var inbox: [Message] = []
     var snapshotReports: [(peer: MemberID, succeeded: Bool, dueMs: Int64)] = []
-    /// Until then the process is stopped, or down.
+    /// The member is paused or down until this time.
     var resumeAtMs: Int64 = 0
     var hasInput = false
 
@@ -72,7 +72,7 @@ final class SimulatedMember {
         return pendingWrites.count < count
     }
 
-    /// Handles all but the messages. Returns the number of reads served.
+    /// Handles everything in `ready` except its messages. Returns the number of reads served.
     func handle(_ ready: Ready, writeDueMs: Int64, checker: inout SafetyChecker) throws(Violation) -> Int {
         if let write = ready.write {
             if let snapshot = write.snapshot { try checker.check(snapshot, on: id) }

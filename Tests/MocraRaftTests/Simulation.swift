@@ -2,7 +2,7 @@
 
 /// Runs a Raft group on virtual time under random faults, then heals it and requires progress.
 final class Simulation {
-    /// How often things happened, which shows that a sample of seeds tests something.
+    /// Event counters, which show that the chosen seeds exercise each scenario.
     enum Counter: CaseIterable {
         case elections, commits, reads, crashes, snapshotsInstalled, membershipChanges, transfers, overwrites
     }

@@ -1,4 +1,4 @@
-// The Postgres sink on a real server: each item once, whatever breaks.
+// The Postgres sink against a real server. Each item must be stored exactly once, despite failures.
 
 import Foundation
 import MocraFastPath

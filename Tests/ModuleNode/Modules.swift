@@ -110,7 +110,7 @@ private func uploads(to seeds: [Request], count: Int, bytes: Int) throws -> [Req
     }
 }
 
-/// One page leads to more bytes for each of three hosts than a message between shards can have.
+/// One page's requests to each of three hosts exceed the size limit of a message between shards.
 struct Uploads: Spider {
     static let name = "uploads"
     let start: [Request]
@@ -122,7 +122,7 @@ struct Uploads: Spider {
     }
 }
 
-/// A single request exceeds that size.
+/// A single request exceeds the size limit of a message between shards.
 struct HugeUploads: Spider {
     static let name = "huge-uploads"
     let start: [Request]

@@ -1,5 +1,5 @@
-// A process with a store, for tests that kill it, give it a full disk or a directory in use.
-// It must not test anything itself: it prints what happened, one line each.
+// A child process with a store. Tests kill it, fill its disk, or give it a directory that is in use. It
+// asserts nothing itself, and prints one line for each event.
 
 import Glibc
 import MocraEngine

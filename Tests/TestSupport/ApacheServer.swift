@@ -2,7 +2,7 @@
 import Foundation
 import Glibc
 
-/// One port of Apache and what it serves: files, and below `/echo` the body of the request.
+/// One Apache port. It serves files, and echoes the request body under `/echo`.
 public struct ApacheSite: Sendable {
     /// The document root. It is made world-readable, because Apache drops root privileges.
     public var folder: String
@@ -10,7 +10,7 @@ public struct ApacheSite: Sendable {
     public var certificate: TestCertificate?
     /// Whether text is compressed by mod_deflate.
     public var deflate: Bool
-    /// Requests that a connection may carry after its first one; 0 means any number.
+    /// The maximum number of requests on a connection after its first one; 0 means unlimited.
     public var keepAliveRequestsMax: Int
     /// The keep-alive timeout, in seconds.
     public var keepAliveSeconds: Int
@@ -30,7 +30,7 @@ public struct ApacheSite: Sendable {
 
 /// One line of Apache's access log.
 public struct ApacheLogEntry: Sendable {
-    /// The port that the request came to.
+    /// The port that received the request.
     public var port: Int
     /// Requests before this one on its connection.
     public var requestsBefore: Int
@@ -40,7 +40,7 @@ public struct ApacheLogEntry: Sendable {
     public var request: String
 }
 
-/// Apache httpd in the foreground with one worker process; ends with the last reference to it.
+/// Apache httpd in the foreground with one worker process. It stops when the last reference is released.
 public final class ApacheServer: Sendable {
     private static let program = "/usr/sbin/apache2"
 
@@ -50,7 +50,7 @@ public final class ApacheServer: Sendable {
     private let directory: TemporaryDirectory
     private let process: RunningProcess
 
-    /// Starts Apache and returns when every port answers. Blocks.
+    /// Starts Apache, and blocks until every port accepts connections.
     public init(_ sites: [ApacheSite]) throws {
         try requireProgram(Self.program)
         self.sites = sites
@@ -84,7 +84,7 @@ public final class ApacheServer: Sendable {
         }
     }
 
-    /// Ends Apache. Blocks until it is gone.
+    /// Stops Apache, and blocks until it has exited.
     public func stop() {
         process.terminate()
     }

@@ -1,6 +1,6 @@
 import Foundation
 
-/// A real nats-server with JetStream on loopback. It ends with the last reference to it.
+/// A real nats-server with JetStream on loopback. It stops when the last reference is released.
 public final class NATSServer: Sendable {
     private static let program = "/usr/sbin/nats-server"
 
@@ -9,7 +9,7 @@ public final class NATSServer: Sendable {
     private let directory: TemporaryDirectory
     private let process: Locked<RunningProcess>
 
-    /// Starts the server, and returns when its port answers. Blocks.
+    /// Starts the server, and blocks until its port accepts connections.
     ///
     /// - Parameter configuration: The text of a configuration file, for credentials or TLS.
     public init(configuration: String = "", hasJetStream: Bool = true) throws {
@@ -30,7 +30,7 @@ public final class NATSServer: Sendable {
 
     public var url: String { "nats://127.0.0.1:\(port)" }
 
-    /// Ends the server, and optionally deletes its streams. Blocks.
+    /// Stops the server, and optionally deletes its streams. Blocks.
     public func stop(wiping: Bool = false) {
         process.value.terminate()
         if wiping { try? FileManager.default.removeItem(atPath: directory.file("store")) }

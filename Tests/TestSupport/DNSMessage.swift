@@ -37,7 +37,7 @@ public struct DNSRecord: Sendable {
     }
 }
 
-/// An answer, field by field.
+/// A DNS response, whose fields can be set individually.
 public struct DNSMessage: Sendable {
     public static let typeA: UInt16 = 1
     public static let typeAAAA: UInt16 = 28
@@ -84,15 +84,15 @@ public struct DNSQuestion: Sendable {
     public var name: String
     public var type: UInt16
     public var isOverTCP: Bool
-    /// The port that it came from.
+    /// The query's source port.
     public var clientPort: UInt16
 
     public var isIPv6: Bool { type == DNSMessage.typeAAAA }
 
-    /// An answer without records.
+    /// A response without records.
     public var reply: DNSMessage { DNSMessage(id: id, name: name, type: type) }
 
-    /// The one question of a message; nil when it has none.
+    /// Parses a query's single question. Returns nil if it has none.
     init?(_ bytes: [UInt8], isOverTCP: Bool, clientPort: UInt16) {
         guard bytes.count >= 17 else { return nil }
         func number(_ at: Int) -> UInt16 { UInt16(bytes[at]) << 8 | UInt16(bytes[at + 1]) }

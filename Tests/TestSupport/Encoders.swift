@@ -25,8 +25,8 @@ public enum Zstandard {
         return try readBytes(path + ".zst")
     }
 
-    /// `blocks` times 128 KiB of zeros at 4 bytes a block (RFC 8878 §3.1.1.2.2), with a window of `windowLog`
-    /// bits, 10 at least.
+    /// A frame of `blocks` × 128 KiB of zeros, in RLE blocks of 4 bytes each (RFC 8878 §3.1.1.2.2). The
+    /// window size is 2^`windowLog` bytes, and `windowLog` must be at least 10.
     public static func zeros(blocks: Int, windowLog: UInt8 = 17) -> [UInt8] {
         precondition(blocks > 0 && windowLog >= 10)
         let size = 128 << 10

@@ -1,13 +1,13 @@
 // Memory between two guard pages, so that an out-of-bounds read in C crashes the test at once.
 import Glibc
 
-/// Room for one input at a time between two `PROT_NONE` pages.
+/// A buffer for one input at a time, between two `PROT_NONE` pages.
 ///
 /// Ownership: the pointer handed out is valid inside the closure only. Isolation: one thread.
 @safe public final class GuardedBytes {
     /// Which guard the input touches.
     public enum Placement: CaseIterable, Sendable {
-        /// The byte behind the last one is not readable.
+        /// The byte after the last one is not readable.
         case beforeGuard
         /// The byte before the first one is not readable.
         case behindGuard

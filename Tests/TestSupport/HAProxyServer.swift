@@ -1,9 +1,9 @@
 // A real HAProxy in http mode, between a client and servers on loopback.
 import Foundation
 
-/// One port of HAProxy and where its requests go.
+/// One HAProxy port and its backend.
 public struct HAProxySite: Sendable {
-    /// The server behind it, on 127.0.0.1.
+    /// The backend server's port on 127.0.0.1.
     public var server: UInt16
     /// Directives of the frontend, such as `http-request reject if …`.
     public var directives: [String]
@@ -17,7 +17,7 @@ public struct HAProxySite: Sendable {
     }
 }
 
-/// HAProxy in the foreground with one thread; ends with the last reference to it.
+/// HAProxy in the foreground with one thread. It stops when the last reference is released.
 public final class HAProxyServer: Sendable {
     private static let program = "/usr/sbin/haproxy"
 
@@ -26,7 +26,7 @@ public final class HAProxyServer: Sendable {
     private let directory: TemporaryDirectory
     private let process: RunningProcess
 
-    /// Starts HAProxy and returns when every port answers. Blocks.
+    /// Starts HAProxy, and blocks until every port accepts connections.
     public init(_ sites: [HAProxySite]) throws {
         try requireProgram(Self.program)
         let directory = try TemporaryDirectory(prefix: "mocra-haproxy")
@@ -42,7 +42,7 @@ public final class HAProxyServer: Sendable {
     /// The URL of a site, without a path.
     public func url(_ site: Int = 0) -> String { "http://127.0.0.1:\(ports[site])" }
 
-    /// Ends HAProxy. Blocks until it is gone.
+    /// Stops HAProxy, and blocks until it has exited.
     public func stop() {
         process.terminate()
     }

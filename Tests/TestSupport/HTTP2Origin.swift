@@ -2,13 +2,13 @@
 // behaviour, as in `ping-flood.localhost`. The list is in http2_origin.py.
 import Foundation
 
-/// The server; ends with the last reference to it.
+/// The server process. It stops when the last reference is released.
 public final class HTTP2Origin: Sendable {
-    /// Where it listens, on 127.0.0.1.
+    /// The port on 127.0.0.1.
     public let port: UInt16
     private let process: RunningProcess
 
-    /// Starts it and returns when it listens. Blocks.
+    /// Starts the server, and blocks until it listens.
     public init(certificate: TestCertificate) throws {
         let script = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
             .appendingPathComponent("http2_origin.py").path

@@ -13,13 +13,13 @@ public struct HostileBehaviour: Sendable, CustomStringConvertible {
         case body(String, reused: Bool)
         /// Another status with an empty body; whether the connection is used again.
         case empty(Int, reused: Bool)
-        /// A body cut at the limit of ``HostileBehaviour/bodyBytesMax``.
+        /// A body truncated at ``HostileBehaviour/bodyBytesMax``.
         case cut
         /// This body or an error of this kind, because an early response races with the request.
         case bodyOrError(String, kind: String)
     }
 
-    /// The limit of a body's size that clients of these behaviours must set.
+    /// The body size limit that clients must set for these behaviours.
     public static let bodyBytesMax = 4 << 20
 
     /// What the origin does, in words.
@@ -30,7 +30,7 @@ public struct HostileBehaviour: Sendable, CustomStringConvertible {
     public var requestBytes = 0
     /// Whether the client uses HTTPS.
     public var isSecure = false
-    /// What is done on a new connection before a request is read.
+    /// The script to run on a new connection, before any request is read.
     public var start: Script?
     /// The response's script.
     public var answer: Script

@@ -265,7 +265,7 @@ public enum HostileTables {
             [.text(String(repeating: "HTTP/1.1 100 Continue\r\n\r\n", count: 16) + ok)]),
     ]
 
-    /// Bodies without end.
+    /// Endless bodies.
     public static let bodies: [HostileBehaviour] = [
         HostileBehaviour(
             name: "a body up to the end that has none", answer: flood(head + "\r\n", "more "), outcome: .cut),
@@ -279,7 +279,7 @@ public enum HostileTables {
         ),
     ]
 
-    /// Content codings; further ones have tests of their own.
+    /// Content encodings. The others have their own tests.
     public static let codings: [HostileBehaviour] = {
         let plain = Array((0..<2_000).map { "\($0) " }.joined().utf8)
         guard let gzip = compressed(plain), let bomb = compressed([UInt8](repeating: 0, count: 16 << 20))

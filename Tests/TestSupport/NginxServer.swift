@@ -21,7 +21,7 @@ public struct NginxSite: Sendable {
     public var gzip: Bool
     /// Whether HTTP/2 is enabled.
     public var http2: Bool
-    /// The IPv4 address that is listened on.
+    /// The IPv4 address to listen on.
     public var address: String
 
     /// Describes a site; its port is chosen when the server starts.
@@ -53,11 +53,11 @@ public struct NginxLogEntry: Sendable, Decodable {
     public var userAgent: String
     /// The connection's serial number in this server.
     public var connection: Int
-    /// The request's place on its connection, from 1.
+    /// The request's number on its connection, from 1.
     public var connectionRequests: Int
     /// Bytes sent to the client, head and body.
     public var bytesSent: Int
-    /// The port that the request came to.
+    /// The port that received the request.
     public var port: Int
 
     /// The request target: path and query.
@@ -67,7 +67,7 @@ public struct NginxLogEntry: Sendable, Decodable {
     }
 }
 
-/// nginx in the foreground with one worker; ends with the last reference to it.
+/// nginx in the foreground with one worker. It stops when the last reference is released.
 public final class NginxServer: Sendable {
     private static let program = "/usr/sbin/nginx"
 
@@ -80,10 +80,9 @@ public final class NginxServer: Sendable {
     /// Whether nginx is on this machine.
     public static var isInstalled: Bool { FileManager.default.isExecutableFile(atPath: program) }
 
-    /// Starts nginx and returns when every port answers. Blocks.
+    /// Starts nginx, and blocks until every port accepts connections.
     ///
-    /// Errors: a message that says what nginx wrote; missing nginx is named together with
-    /// `scripts/bootstrap`.
+    /// Errors: the message includes nginx's output, or points to `scripts/bootstrap` if nginx is missing.
     public init(_ sites: [NginxSite], workerConnections: Int = 4_096) throws {
         guard Self.isInstalled else {
             throw TestSupportError("\(Self.program) is missing: run scripts/bootstrap --test")
@@ -141,7 +140,7 @@ public final class NginxServer: Sendable {
         process.kill(SIGHUP)
     }
 
-    /// Ends nginx. Blocks until it is gone.
+    /// Stops nginx, and blocks until it has exited.
     public func stop() {
         process.terminate()
     }

@@ -7,8 +7,7 @@ public func openDescriptors() throws -> [Int32] {
     try FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd").compactMap(Int32.init)
 }
 
-/// What this process's open descriptors are, as the system names them, sorted: `socket:[123]`, a path, and so
-/// on.
+/// The sorted link targets of this process's open descriptors, such as `socket:[123]` or a path.
 public func openFiles() throws -> [String] {
     try openDescriptors().compactMap { descriptor in
         do {

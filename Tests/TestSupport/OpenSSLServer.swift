@@ -2,8 +2,8 @@
 // not offer.
 import Foundation
 
-/// `openssl s_server -www`: answers each connection's request with a page and closes it. Ends with the last
-/// reference to it.
+/// `openssl s_server -www`, which responds to one request with a page and closes the connection. It stops
+/// when the last reference is released.
 public final class OpenSSLServer: Sendable {
     /// The port on 127.0.0.1.
     public let port: UInt16
@@ -12,7 +12,7 @@ public final class OpenSSLServer: Sendable {
     /// The URL of the page.
     public var url: String { "https://127.0.0.1:\(port)/" }
 
-    /// Starts it and returns when it answers. Blocks.
+    /// Starts the server, and blocks until it accepts connections.
     public init(_ certificate: TestCertificate, _ options: [String] = [], port wanted: UInt16? = nil) throws {
         var attempt = 0
         while true {
@@ -40,6 +40,6 @@ public final class OpenSSLServer: Sendable {
 
     deinit { process.kill(SIGKILL) }
 
-    /// Ends it. Blocks until it is gone.
+    /// Stops the server, and blocks until it has exited.
     public func stop() { process.terminate() }
 }

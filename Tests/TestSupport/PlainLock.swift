@@ -1,9 +1,9 @@
-// The lock of the tests: one that ThreadSanitizer understands, which Swift's Mutex on Linux is not.
+// A lock for tests that ThreadSanitizer understands, unlike Swift's Mutex on Linux.
 import Foundation
 
 /// A value behind a lock.
 ///
-/// Guard of `@unchecked Sendable`: the value is reached through the lock alone.
+/// Guard of `@unchecked Sendable`: the value is accessed only under the lock.
 public final class PlainLock<Value>: @unchecked Sendable {
     private let lock = NSLock()
     private var value: Value

@@ -2,9 +2,9 @@
 import Foundation
 import Glibc
 
-/// Postgres on a free port of 127.0.0.1; ends, with all its data, with the last reference to it.
+/// Postgres on a free port of 127.0.0.1. Releasing the last reference stops it and deletes its data.
 ///
-/// It refuses to run as root, and then runs as the package's own user.
+/// Postgres refuses to run as root, so a root process starts it as the Debian package's user.
 public final class PostgresServer: Sendable {
     private static let programs = "/usr/lib/postgresql"
 
@@ -14,7 +14,7 @@ public final class PostgresServer: Sendable {
     private let directory: TemporaryDirectory
     private let process = PlainLock<RunningProcess?>(nil)
 
-    /// Makes a cluster and starts it. Returns when it answers. Blocks.
+    /// Creates a cluster, starts it, and blocks until it accepts connections.
     public init() throws {
         let versions = (try? FileManager.default.contentsOfDirectory(atPath: Self.programs)) ?? []
         guard let version = versions.max(by: { (Int($0) ?? 0) < (Int($1) ?? 0) }) else {
@@ -51,7 +51,7 @@ public final class PostgresServer: Sendable {
     /// The connection string.
     public var dsn: String { "postgresql://tester:secret@127.0.0.1:\(port)/postgres" }
 
-    /// Starts it again after `stop`. Blocks until it answers.
+    /// Restarts the server after `stop`, and blocks until it accepts connections.
     public func start() throws {
         let server = try started(
             "postgres",
@@ -70,14 +70,14 @@ public final class PostgresServer: Sendable {
         }
     }
 
-    /// Ends it at once, as a crash does. Blocks until it is gone.
+    /// Stops the server at once, as a crash would. Blocks until it has exited.
     public func stop() {
         guard let server = process.withLock({ $0.take() }) else { return }
         server.kill(SIGQUIT)
         if server.wait(withinMs: 10_000) == nil { server.terminate() }
     }
 
-    /// What `psql` prints for a statement: a row a line, `|` between values. Blocks.
+    /// The output of `psql` for a statement: one row per line, with `|` between values. Blocks.
     public func query(_ statement: String) throws -> String {
         try query(statement, mayFail: false)
     }

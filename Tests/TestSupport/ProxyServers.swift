@@ -3,7 +3,7 @@
 import Foundation
 import Glibc
 
-/// A proxy on loopback; ends with the last reference to it.
+/// A proxy on loopback. It stops when the last reference is released.
 public final class ProxyServer: Sendable {
     /// Which program.
     public enum Program: String, Sendable, CaseIterable {
@@ -34,10 +34,9 @@ public final class ProxyServer: Sendable {
         FileManager.default.isExecutableFile(atPath: program.path)
     }
 
-    /// Starts a proxy and returns when its port answers. Blocks. With a user name it serves nobody else.
+    /// Starts a proxy, and blocks until it accepts connections. A `username` makes it require credentials.
     ///
-    /// Errors: a message that says what the proxy wrote; a missing one is named together with
-    /// `scripts/bootstrap`.
+    /// Errors: the message includes the proxy's output, or points to `scripts/bootstrap` if it is missing.
     public init(_ program: Program, username: String? = nil, password: String = "") throws {
         guard Self.isInstalled(program) else {
             throw TestSupportError("\(program.path) is missing: run scripts/bootstrap --test")
@@ -70,7 +69,7 @@ public final class ProxyServer: Sendable {
 
     deinit { stop() }
 
-    /// Ends the proxy. Blocks until it is gone.
+    /// Stops the proxy, and blocks until it has exited.
     public func stop() {
         process.terminate()
     }
@@ -110,7 +109,7 @@ public final class ProxyServer: Sendable {
     ) throws -> String {
         var access = "http_access allow all"
         if let (name, password) = credentials {
-            // The helper takes a file of `name:hash` lines; crypt's oldest form needs no other program.
+            // Squid's auth helper reads `name:hash` lines. openssl makes the hash, so htpasswd is not needed.
             let hash = try runBlocking("/usr/bin/openssl", ["passwd", "-apr1", password]).standardOutput
             let path = try directory.write("passwords", "\(name):\(hash)")
             access = """

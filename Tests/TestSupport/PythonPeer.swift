@@ -20,7 +20,7 @@ public struct PythonPeer: Sendable {
     }
 
     private static func bytes(_ line: Substring) -> [UInt8] {
-        // Digits are 0 to 9 and a to f: the lower half of the byte, and 9 more for a letter.
+        // A hex digit's value is its low four bits, plus 9 for the letters a to f.
         let digits = line.utf8.map { $0 & 0xf + ($0 >> 6) * 9 }
         return stride(from: 0, to: digits.count, by: 2).map { digits[$0] << 4 | digits[$0 + 1] }
     }

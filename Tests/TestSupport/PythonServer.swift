@@ -1,9 +1,9 @@
 // Serves a folder with Python's http.server, as many small sites and developers do.
 import Foundation
 
-/// Python's http.server; ends with the last reference to it.
+/// Python's http.server. It stops when the last reference is released.
 public final class PythonServer: Sendable {
-    /// The version of HTTP that it answers with.
+    /// The HTTP version of its responses.
     public enum Version: String, Sendable, CaseIterable {
         /// Every response closes its connection.
         case http10 = "HTTP/1.0"
@@ -34,7 +34,7 @@ public final class PythonServer: Sendable {
     /// The URL without a path.
     public var url: String { "http://127.0.0.1:\(port)" }
 
-    /// Ends the server. Blocks until it is gone.
+    /// Stops the server, and blocks until it has exited.
     public func stop() {
         process.terminate()
     }

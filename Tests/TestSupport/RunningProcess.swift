@@ -5,9 +5,9 @@ public import Glibc
 
 /// A child process. It is killed when the last reference goes away, and when this process dies.
 ///
-/// Ownership: the process is reaped here and nowhere else, so a signal never reaches a stranger's process.
+/// Ownership: only this object reaps the process, so a signal never goes to a reused process ID.
 public final class RunningProcess: Sendable {
-    /// What the child reads.
+    /// The child's standard input.
     public enum Input: Sendable {
         /// Nothing.
         case null
@@ -111,7 +111,7 @@ public final class RunningProcess: Sendable {
         return reap()
     }
 
-    /// Asks the process to end, and kills it when it has not ended in time. Blocks.
+    /// Asks the process to terminate, and kills it if it has not exited in time. Blocks.
     @discardableResult
     public func terminate(graceMs: Int = 5_000) -> Ending? {
         kill(SIGTERM)

@@ -1,16 +1,16 @@
 // The steps of a scripted origin (sends, pauses, closes and resets), and ready-made responses.
 
-/// One thing an origin does.
+/// One action of a scripted origin.
 public enum ScriptStep: Sendable {
     /// Sends bytes, as fast as the peer takes them.
     case send([UInt8])
-    /// Sends the same bytes again and again until this many were sent or the peer is gone.
+    /// Repeats the bytes until `bytesMax` have been sent or the peer disconnects.
     case sendRepeatedly([UInt8], bytesMax: Int)
     /// Does nothing for a while.
     case pause(ms: Int)
-    /// Does nothing until this many requests have come to the origin.
+    /// Waits until the origin has received this many requests.
     case awaitRequests(Int)
-    /// Does nothing until this holds; it is looked at every few milliseconds and must not block.
+    /// Waits until the condition holds. It is polled every few milliseconds, and must not block.
     case awaitCondition(@Sendable () -> Bool)
     /// Does nothing until the peer closes the connection.
     case hold
@@ -33,7 +33,7 @@ public enum ScriptStep: Sendable {
 
 /// The steps of one response. After the last step, the next request is read if the connection is open.
 public struct Script: Sendable, ExpressibleByArrayLiteral {
-    /// What is done, in order.
+    /// The steps, in order.
     public var steps: [ScriptStep]
 
     /// A script of these steps.
@@ -70,14 +70,14 @@ public struct Script: Sendable, ExpressibleByArrayLiteral {
         return Script(steps)
     }
 
-    /// A response whose body ends with the connection.
+    /// A response whose body is delimited by closing the connection.
     public static func closeDelimited(
         _ body: String, headers: [(String, String)] = [("Content-Type", "text/html")]
     ) -> Script {
         [.send(head(200, headers + [("Connection", "close")]) + Array(body.utf8)), .close]
     }
 
-    /// A response whose connection ends before the promised body does.
+    /// A response whose connection closes before the declared Content-Length is reached.
     public static func truncated(_ body: String, promised: Int) -> Script {
         [
             .send(head(200, [("Content-Type", "text/html"), ("Content-Length", "\(promised)")])),
@@ -138,7 +138,7 @@ public struct Script: Sendable, ExpressibleByArrayLiteral {
     }
 }
 
-/// A request as it came to a scripted origin.
+/// A request that a scripted origin received.
 public struct RecordedRequest: Sendable {
     /// The connection's number in this origin, from 0.
     public var connection: Int
@@ -150,8 +150,8 @@ public struct RecordedRequest: Sendable {
     public var head: String
     /// The body, when there was a `Content-Length`.
     public var body: [UInt8]
-    /// When the kernel received the request's first bytes, in nanoseconds since 1970: on loopback the moment
-    /// at which the client sent them, however late the server's thread gets to read them.
+    /// When the kernel received the request's first bytes, in nanoseconds since 1970. On loopback this is
+    /// when the client sent them, however late the server's thread reads them.
     public var arrivedAtNanoseconds: UInt64
 
     /// The method.

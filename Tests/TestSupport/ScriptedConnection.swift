@@ -12,7 +12,7 @@ final class ScriptedConnection {
     private static let inputBytesMax = 64 << 20
     /// Bytes sent before other connections get a turn, so that a fast reader cannot hold the thread.
     private static let turnBytesMax = 1 << 20
-    /// What is sent repeatedly goes out in blocks of about this size.
+    /// Repeated bytes are sent in blocks of about this size.
     private static let blockBytes = 16 << 10
 
     let descriptor: Int32
@@ -56,7 +56,7 @@ final class ScriptedConnection {
         if !isClosed, readiness & Int16(POLLERR | POLLHUP | POLLNVAL) != 0 { abandon() }
     }
 
-    /// Performs what can be done now. `answer` gives the script for a whole request.
+    /// Runs steps until one has to wait. `answer` returns the script for each complete request.
     func step(requestCount: Int, answer: (RecordedRequest) -> Script) {
         var requestCount = requestCount
         while !isClosed {

@@ -1,14 +1,13 @@
-// A DNS server on loopback, over UDP and TCP, that answers exactly as a script says and records its
-// questions.
+// A DNS server on loopback, over UDP and TCP, that responds as a script says and records its queries.
 internal import CSystemCalls
 import Foundation
 import Glibc
 
-/// What a server does with one question.
+/// The server's reaction to one query.
 public indirect enum DNSReply: Sendable {
     /// Responds with those addresses that match the query's type, which may be none.
     case addresses([String], ttl: UInt32 = 60)
-    /// These records, whatever was asked.
+    /// Responds with these records, whatever the query.
     case records([DNSRecord])
     /// NXDOMAIN, with an optional negative TTL.
     case noName(ttl: UInt32? = nil)
@@ -17,7 +16,7 @@ public indirect enum DNSReply: Sendable {
     /// Sends no response.
     case silence
     case after(milliseconds: Int, DNSReply)
-    /// Sent when a question for another name arrives, and before the reply to that.
+    /// Holds the response until a query for another name arrives, and sends it before that query's response.
     case held(DNSReply)
     /// A truncated response over UDP, and the full one over TCP.
     case cut(DNSReply)
@@ -63,10 +62,10 @@ public final class ScriptedDNS: Sendable {
     /// The address in the format of the resolver's settings.
     public var address: String { "127.0.0.1:\(port)" }
 
-    /// Every question so far.
+    /// Every query received so far.
     public var questions: [DNSQuestion] { record.questions.withLock { $0 } }
 
-    /// How often a name was asked for, by any type and transport.
+    /// The number of queries for a name, of any type and over any transport.
     public func count(_ name: String) -> Int { questions.count { $0.name == name } }
 
     /// Closes every socket and joins the thread. A second call does nothing.
@@ -89,7 +88,7 @@ public final class ScriptedDNS: Sendable {
             let type = Int32(SOCK_DGRAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue)
             let datagrams = socket(AF_INET, type | Int32(SOCK_NONBLOCK.rawValue), 0)
             var room: Int32 = 4 << 20
-            // Thousands of questions may come before the thread runs; the kernel may grant less.
+            // Thousands of queries may arrive before the thread runs. The kernel may grant a smaller buffer.
             unsafe setsockopt(
                 datagrams, SOL_SOCKET, SO_RCVBUF, &room, socklen_t(MemoryLayout<Int32>.size))
             if bindSocket(listener, address: "127.0.0.1", port: port), listen(listener, 512) == 0,

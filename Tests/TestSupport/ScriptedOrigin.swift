@@ -4,7 +4,7 @@ internal import CSystemCalls
 import Foundation
 import Glibc
 
-/// A server in this process, on a thread of its own, for answers that no proper server gives.
+/// An in-process server on its own thread, which can send responses that no correct server would.
 ///
 /// Isolation: the answering closures run on the server's thread and must not block.
 public final class ScriptedOrigin: Sendable {
@@ -31,9 +31,9 @@ public final class ScriptedOrigin: Sendable {
         let state = PlainLock(State())
     }
 
-    /// The port that is listened on.
+    /// The listening port.
     public let port: UInt16
-    /// The address that is listened on.
+    /// The listening address.
     public let address: String
 
     private let listener: Int32
@@ -44,8 +44,8 @@ public final class ScriptedOrigin: Sendable {
 
     /// Starts a server that answers each request with what `answer` returns.
     ///
-    /// `onConnect` may return a script for a connection's start, before any request is read, by the
-    /// connection's number from 0.
+    /// `onConnect` gets each connection's number, from 0. It may return a script to run before any request is
+    /// read.
     public init(
         address: String = "127.0.0.1", port: UInt16 = 0,
         onConnect: @escaping @Sendable (Int) -> Script? = { _ in nil },
@@ -86,7 +86,7 @@ public final class ScriptedOrigin: Sendable {
     /// The URL of a path on this server.
     public func url(_ path: String = "/") -> String { "http://\(address):\(port)\(path)" }
 
-    /// Every whole request so far.
+    /// Every complete request so far.
     public var requests: [RecordedRequest] { record.state.withLock { $0.requests } }
 
     /// Connection counts.

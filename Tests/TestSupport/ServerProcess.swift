@@ -1,10 +1,10 @@
 // Starts a server program on free ports, and waits until each accepts connections.
 import Foundation
 
-/// Starts a program with free ports and returns when every port answers. Blocks.
+/// Starts a program on free ports, and blocks until every port accepts connections.
 ///
-/// `start` is called with as many ports as there are addresses, again with others when somebody else took one
-/// in between. Errors: a message with what the program wrote.
+/// `start` gets one port for each address. A failed start is retried with new ports, since another process
+/// may have taken one. Errors: after three attempts, with the program's output in the message.
 func startServer(
     _ name: String, addresses: [String], start: ([UInt16]) throws -> RunningProcess
 ) throws -> (process: RunningProcess, ports: [UInt16]) {
@@ -25,7 +25,7 @@ func startServer(
     }
 }
 
-/// Says which program is missing, and how to get it.
+/// Throws if the program is missing, with instructions for installing it.
 func requireProgram(_ path: String) throws {
     guard FileManager.default.isExecutableFile(atPath: path) else {
         throw TestSupportError("\(path) is missing: run scripts/bootstrap --test")

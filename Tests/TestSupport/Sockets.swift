@@ -8,8 +8,8 @@ public enum FreePort {
 
     /// A port that was free a moment ago, and that this process has not handed out before.
     ///
-    /// Source: below the range of `ip_local_port_range`. A port that `bind` chooses lies in that range, where
-    /// an outgoing connection of a test beside this one can take it between the look and the use.
+    /// The port is below `ip_local_port_range`. A port that `bind` chooses lies in that range, where a
+    /// concurrent test's outgoing connection could take it between the check and its use.
     public static func next(address: String = "127.0.0.1") throws -> UInt16 {
         for _ in 0..<1_000 {
             let port = UInt16.random(in: 10_240..<32_768)
@@ -22,8 +22,8 @@ public enum FreePort {
     }
 }
 
-/// A port where every connection is refused, as long as this value lives: bound, so that nobody else gets it,
-/// but not listening.
+/// A port that refuses every connection while this object lives. It is bound, so that no other socket can
+/// take it, but it does not listen.
 public final class RefusedPort: Sendable {
     /// The port on 127.0.0.1.
     public let port: UInt16
@@ -120,8 +120,8 @@ func stampArrivals(_ descriptor: Int32) {
     unsafe setsockopt(descriptor, SOL_SOCKET, timestampOption, &on, socklen_t(MemoryLayout<Int32>.size))
 }
 
-/// Receives what is there: how much, as `recv` says it, and when it arrived in nanoseconds since 1970 (0 if
-/// unknown).
+/// Receives the available bytes. Returns the count, as `recv` would, and the arrival time in nanoseconds
+/// since 1970 (0 if unknown).
 ///
 /// Source: recvmsg(2), cmsg(3). TCP reports the arrival of the last bytes that it hands over.
 func receive(_ descriptor: Int32, _ buffer: inout [UInt8]) -> (count: Int, arrivedAtNanoseconds: UInt64) {

@@ -17,9 +17,9 @@ struct SpawnPlan: Sendable {
 
 /// Starts children from one thread that lives as long as the process.
 ///
-/// A child must not outlive a test process that crashed. The kernel sends a parent death signal for that,
-/// when the *thread* that started the child ends: so it must be one that never does. `setpriv` sets the
-/// signal and replaces itself by the program; where it is missing, children start without that protection.
+/// A child must not outlive a crashed test process. The kernel sends the parent death signal when the
+/// *thread* that started the child exits, so that thread must never exit. `setpriv` sets the signal and then
+/// executes the program. If `setpriv` is missing, children start without this protection.
 final class Spawner: @unchecked Sendable {  // `jobs` is guarded by the lock of `condition`.
     static let shared = Spawner()
 

@@ -48,8 +48,8 @@ public final class TemporaryDirectory: Sendable {
 
 /// The whole file as bytes.
 ///
-/// Read by the system's own calls: Foundation's `Data(contentsOf:)` leaks a buffer for each empty file, which
-/// leak detection would report as ours.
+/// Uses system calls directly, because Foundation's `Data(contentsOf:)` leaks a buffer for each empty file,
+/// which leak detection would report.
 public func readBytes(_ path: String) throws -> [UInt8] {
     let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else { throw TestSupportError("cannot read \(path): \(errorText(errno))") }
@@ -65,7 +65,7 @@ public func readBytes(_ path: String) throws -> [UInt8] {
     }
 }
 
-/// The whole file as text; bytes that are no UTF-8 become replacement characters.
+/// The whole file as text. Invalid UTF-8 becomes replacement characters.
 public func readText(_ path: String) throws -> String {
     String(decoding: try readBytes(path), as: UTF8.self)
 }

@@ -42,8 +42,8 @@ public final class TestAuthority: Sendable {
         _ = try make("intermediate", issuer: .root, serial: 2, extensions: authority)
     }
 
-    /// A certificate for the names of a subjectAltName such as `DNS:a.test,IP:127.0.0.1`; nil means none.
-    /// Served with the certificate of the authority below the root when `withChain`.
+    /// Issues a certificate. `names` is a subjectAltName such as `DNS:a.test,IP:127.0.0.1`, or nil for none.
+    /// With `withChain`, a certificate from the intermediate CA is followed by that CA's certificate.
     public func certificate(
         _ name: String, names: String?, issuer: Issuer = .root, serial: Int? = nil, withChain: Bool = true,
         options: [String] = []
@@ -86,7 +86,7 @@ public final class TestAuthority: Sendable {
         return path
     }
 
-    /// A file with the contents of others, in order.
+    /// Concatenates files into a new one, and returns its path.
     public func join(_ name: String, _ paths: [String]) throws -> String {
         try directory.write(name, try paths.map(readText).joined())
     }

@@ -9,7 +9,7 @@ public struct TestCertificate: Sendable, Hashable {
     public var keyPath: String
 }
 
-/// Makes certificates; the authority is made once a process.
+/// Issues certificates from a CA that is created once per process.
 ///
 /// Isolation: blocks while openssl runs (about 20 ms a certificate), safe from any thread.
 public final class TestCertificates: Sendable {

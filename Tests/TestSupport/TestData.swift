@@ -11,8 +11,8 @@ public enum TestData {
 
     /// The folder of the third-party data called `name`; nil when it is not on this machine.
     ///
-    /// The environment variable `MOCRA_TEST_DATA` names the folder above it; without it, that is
-    /// `../shared/data` beside the package's root.
+    /// The environment variable `MOCRA_TEST_DATA` names the parent folder. The default is `../shared/data`,
+    /// relative to the package's root.
     public static func directory(_ name: String) -> String? {
         let environment = ProcessInfo.processInfo.environment
         let base = environment["MOCRA_TEST_DATA"] ?? packageRoot + "/../shared/data"

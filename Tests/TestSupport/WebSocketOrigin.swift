@@ -1,14 +1,14 @@
 // A real WebSocket server in Python. The request's path selects its behaviour: see websocket_origin.py.
 import Foundation
 
-/// The server; ends with the last reference to it.
+/// The server process. It stops when the last reference is released.
 public final class WebSocketOrigin: Sendable {
-    /// Where it listens, on 127.0.0.1.
+    /// The port on 127.0.0.1.
     public let port: UInt16
     private let process: RunningProcess
     private let isSecure: Bool
 
-    /// Starts it and returns when it listens. Blocks.
+    /// Starts the server, and blocks until it listens.
     public init(certificate: TestCertificate? = nil) throws {
         let script = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
             .appendingPathComponent("websocket_origin.py").path
