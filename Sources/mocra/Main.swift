@@ -75,6 +75,7 @@ struct Mocra: AsyncParsableCommand {
 enum Main {
     static func main() async {
         if CommandLine.arguments.dropFirst() == ["-V"] { return await VersionText.print() }
+        SystemAuthorities.export()
         NodeBackups.writer.callback = ScheduledBackupWriter()
         NodeJob.compiler.callback = CrawlJobCompiler()
         JobSubmission.sender.callback = { try await JobSender($0).run() }
