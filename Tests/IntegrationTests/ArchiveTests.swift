@@ -22,7 +22,7 @@ struct ArchiveReading: Decodable {
 
     var answers: [Record] { records.filter { $0.type == "response" || $0.type == "revisit" } }
 
-    /// Reads archives by warcio, FastWARC and cdxj-indexer.
+    /// Reads archives with warcio, FastWARC and cdxj-indexer.
     static func read(_ paths: [String]) async throws -> ArchiveReading {
         let python = TestData.packageRoot + "/.build/python/bin/python3"
         let script = TestData.packageRoot + "/Tests/IntegrationTests/support/read_archive.py"

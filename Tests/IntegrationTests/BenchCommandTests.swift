@@ -54,7 +54,7 @@ private struct ComparisonFigures: Decodable {
 struct BenchCommandTests {
     private static let text = String(repeating: "Some words of a page. ", count: 100)
 
-    /// nginx with HTTP/1.1 as site 0, TLS as 1, TLS with HTTP/2 as 2, gzip as 3.
+    /// An nginx with four sites: 0 is HTTP/1.1, 1 is TLS, 2 is HTTP/2 over TLS, and 3 is gzip.
     private final class Server: Sendable {
         let nginx: NginxServer
         let caPath: String
@@ -75,7 +75,7 @@ struct BenchCommandTests {
 
         func url(_ site: Int) -> String { nginx.url(site) + "/page.html" }
 
-        /// Requests of each connection to a site.
+        /// The number of requests on each connection to a site.
         func requestsByConnection(_ site: Int) throws -> [Int: Int] {
             try nginx.accessLog().filter { $0.port == nginx.ports[site] }
                 .reduce(into: [:]) { $0[$1.connection, default: 0] += 1 }
@@ -267,7 +267,7 @@ struct BenchCommandTests {
 
     @Test("The fetch benchmark with --active counts failed fetches and exits with 1")
     func countsFailures() async throws {
-        // One request is answered; after every other one the connection is closed.
+        // Only the first request gets a response. The server closes the connection on all later ones.
         let answered = PlainLock(0)
         let origin = try ScriptedOrigin { _ in
             let isFirst = answered.withLock { count in

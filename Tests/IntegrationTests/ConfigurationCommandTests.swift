@@ -1,4 +1,4 @@
-// `mocra config`, and a crawl with its settings and modules from a file.
+// Tests `mocra config`, and a crawl that takes its settings and modules from a file.
 import Foundation
 import TestSupport
 import Testing

@@ -32,7 +32,7 @@ private enum OtherHosts {
     "Names with several addresses", .sharesMachine, .enabled(if: OtherHosts.isAvailable, "no namespaces here")
 )
 struct SeveralAddressesTests {
-    /// Microseconds of a phase, from `--show timing`.
+    /// The duration of a phase in microseconds, from the output of `--show timing`.
     private func phase(_ name: String, _ result: ProcessResult) -> Int? {
         let line = result.standardOutput.split(separator: "\n").first { $0.hasPrefix(name) }
         return line.flatMap { Int($0.split(separator: " ").dropLast().last ?? "") }
@@ -160,7 +160,7 @@ struct FewDescriptorsTests {
         }
     }
 
-    /// The highest descriptor of a process that is a socket; 0: none is.
+    /// The process's highest socket descriptor, or 0 if it has no socket.
     private static func lastSocket(of pid: pid_t) -> Int {
         let place = "/proc/\(pid)/fd"
         let all = (try? FileManager.default.contentsOfDirectory(atPath: place)) ?? []

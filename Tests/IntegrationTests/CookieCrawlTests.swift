@@ -1,4 +1,4 @@
-// Cookies as people use them with `mocra crawl`: flags, files, and a crawl that is killed.
+// Tests cookies with `mocra crawl`: flags, cookie files, and a crawl that is killed.
 import Foundation
 import Glibc
 import TestSupport

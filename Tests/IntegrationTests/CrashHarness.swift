@@ -12,9 +12,9 @@ struct CrashPlan: Sendable {
     var kills: Int
     var seed: UInt64
     var delayMs: Int
-    /// Whether the end of the newest write-ahead log is cut off after each kill: a write that was torn.
+    /// Whether to truncate the newest write-ahead log after each kill, which simulates a torn write.
     var cutsLogs = false
-    /// Whether the disk runs full now and then, beside the kills.
+    /// Whether to fill the disk occasionally, in addition to the kills.
     var fillsDisk = false
     /// Whether the crawl also writes compressed JSON Lines, CSV and WARC.
     var hasAllOutputs = false
@@ -54,12 +54,12 @@ final class CrashHarness: Sendable {
     private let truth: PublishedTruth
     /// The bytes and lines of the output that have been counted so far.
     private let counted = PlainLock((bytes: 0, lines: 0))
-    /// The lives of the processes before the last, on CLOCK_MONOTONIC in ns.
+    /// The lifetimes of all processes but the last, in nanoseconds of CLOCK_MONOTONIC.
     private let lives = Locked<[Life]>([])
 
     private struct Life: Sendable {
         var start: UInt64
-        /// The first signal that it got, or when a full disk may have begun to end it.
+        /// When the process got its first signal, or the earliest time that a full disk may have stopped it.
         var killed: UInt64
         var reaped: UInt64
         var wasKilled: Bool
@@ -120,8 +120,8 @@ final class CrashHarness: Sendable {
         }
     }
 
-    /// A cut can take synced commits from the log, whose items are then foreign to the store. The resume
-    /// refuses the output, and says how much of it to keep.
+    /// Truncating the log can drop synced commits, so the store no longer knows their items. The resume then
+    /// rejects the output and says how much to keep. This truncates the output to that length.
     private func followsRemedy(in errors: String) -> Bool {
         guard plan.cutsLogs, errors.contains("or resume with another output") else { return false }
         let rest = errors.components(separatedBy: "follows its first ").dropFirst().first ?? ""
@@ -328,18 +328,18 @@ final class CrashHarness: Sendable {
         return "\(age(life.start)) ms, first signal \(age(life.killed)) ms, end \(age(life.reaped)) ms before"
     }
 
-    /// No two requests to a host are closer together than its delay, and those of a later process do not come
-    /// before its own start and the delay.
+    /// Checks that requests to a host are at least its delay apart, and that a restarted process waits for
+    /// that delay before its first request to the host.
     ///
-    /// Left out is what the log has from the moment of a kill. The kernel joins the end of a connection with
-    /// bytes that wait to be read and gives both the end's time, so requests that the site had not read when
-    /// the crawler died are there with the time of its death (seen on Linux 6.18).
+    /// Requests logged around a kill are excluded. The kernel merges a connection's close with its unread
+    /// bytes and gives both the close's timestamp. So requests that the site had not yet read are logged at
+    /// the time that the crawler died (seen on Linux 6.18).
     private func expectDelay(
         _ log: [PublishedLog.Entry], since logStart: ClosedRange<UInt64>, last: UInt64
     ) {
         // The allowed gap between the crawler's timestamp and the kernel's, as in PolitenessTests.
         let toleranceMs = 2.0
-        // The kernel closes the connections of a ring somewhat after the process is gone.
+        // The kernel closes an io_uring's connections shortly after the process exits.
         let slackNs: UInt64 = 100_000_000
         let lives = lives.value
         let starts = (lives.map(\.start) + [last]).dropFirst()

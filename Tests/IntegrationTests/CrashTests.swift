@@ -6,7 +6,7 @@ import Testing
 @Suite("A crawl that is killed", .serialized, .needsMachineAlone)
 struct CrashTests {
     private static let environment = ProcessInfo.processInfo.environment
-    /// The defaults are the short test; `make test-full` and `make soak` raise them.
+    /// The defaults give a short test. `make test-full` and `make soak` raise them.
     private static let pages = environment["MOCRA_CRASH_PAGES"].flatMap { Int($0) } ?? 2_000
     private static let kills = environment["MOCRA_CRASH_KILLS"].flatMap { Int($0) } ?? 3
     private static let seed = environment["MOCRA_CRASH_SEED"].flatMap { UInt64($0) } ?? 511_317

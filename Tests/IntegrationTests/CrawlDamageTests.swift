@@ -6,7 +6,7 @@ import Testing
 
 @Suite("A crawl whose disk suffers", .sharesMachine)
 struct CrawlDamageTests {
-    /// A crawl that is half done and was started twice, so that it has tables as well as a log.
+    /// A half-finished crawl that has run twice, so its store has table files as well as a write-ahead log.
     private func halfDone(_ origin: ScriptedOrigin) async throws -> KeptCrawl {
         let crawl = try KeptCrawl()
         for pages in ["30", "60"] {

@@ -1,4 +1,4 @@
-// What the options of `mocra crawl` do to requests and to what is written.
+// Tests how the options of `mocra crawl` affect its requests and its output.
 import Foundation
 import Glibc
 import TestSupport
@@ -125,7 +125,7 @@ struct CrawlOptionsTests {
 
     @Test("a crawl uses the working proxies of --proxy, or else http_proxy")
     func proxies() async throws {
-        // A forward proxy that answers by itself.
+        // A forward proxy that responds itself instead of forwarding.
         let proxy = try ScriptedOrigin { request in
             request.target.hasSuffix("robots.txt")
                 ? .html("", status: 404) : .html("<title>\(request.target)</title><a href=/2>x</a>")

@@ -4,23 +4,23 @@ import Glibc
 import TestSupport
 import Testing
 
-/// A crawl in a directory of its own, run as often as a test wants.
+/// A persistent crawl in its own directory, which a test can run and resume repeatedly.
 struct KeptCrawl: Sendable {
     let directory: TemporaryDirectory
-    /// Where state and output are.
+    /// The directory that holds the state and the output.
     let place: String
 
     var state: String { place + "/state" }
     var output: String { place + "/items.jsonl" }
     var store: String { state + "/store" }
 
-    /// In a folder of its own, or on a disk.
+    /// Uses `disk` if one is given, and a temporary directory otherwise.
     init(on disk: SmallDisk? = nil) throws {
         directory = try TemporaryDirectory(prefix: "mocra-kept")
         place = disk?.path ?? directory.path
     }
 
-    /// The arguments of a first start, without politeness delay.
+    /// The arguments for the crawl's first run, without a politeness delay.
     func begin(_ urls: [String], _ options: [String] = []) -> [String] {
         ["crawl"] + urls + [
             "-o", output, "--state", state, "--allow-private", "--delay", "0", "--concurrency", "8",
@@ -45,7 +45,7 @@ struct KeptCrawl: Sendable {
     }
 }
 
-/// What `linkedPages(count)` serves.
+/// The URLs that `linkedPages(count)` serves.
 func linkedURLs(_ origin: ScriptedOrigin, _ count: Int) -> Set<String> {
     Set((0..<count).map { origin.url("/page/\($0)") } + [origin.url("/")])
 }

@@ -1,5 +1,4 @@
-// The commands for modules in files: check, crawl --module, parse, replay, and the shell that helps to write
-// them.
+// Tests the commands for declared modules: check, crawl --module, parse, replay and shell.
 import Foundation
 import TestSupport
 import Testing

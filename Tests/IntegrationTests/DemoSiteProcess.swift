@@ -5,7 +5,7 @@ import Glibc
 import TestSupport
 import Testing
 
-/// `/_truth.json`, as far as the tests look at it.
+/// The fields of `/_truth.json` that the tests use.
 struct PublishedTruth: Decodable, Sendable {
     struct Redirect: Decodable, Sendable {
         var url: String
@@ -89,7 +89,7 @@ final class DemoSiteProcess: Sendable {
 
     func truth() async throws -> PublishedTruth { try await get("_truth.json") }
 
-    /// The requests of the crawl: without those of the tests.
+    /// The crawl's requests, without those that the test harness made.
     func log() async throws -> [PublishedLog.Entry] {
         let log: PublishedLog = try await get("_log.json")
         #expect(log.dropped == 0)
@@ -119,9 +119,9 @@ final class DemoSiteProcess: Sendable {
         return bounds[0] - asked.tNs...bounds[1] - asked.tNs
     }
 
-    /// Stops the site with SIGSTOP, sends it two requests 100 ms apart, and lets it go on.
+    /// Stops the site with SIGSTOP, sends it two requests 100 ms apart, and resumes it.
     ///
-    /// Result: the least and the most time in ns that can lie between their arrivals.
+    /// Returns the lower and upper bounds on the time between their arrivals, in nanoseconds.
     func hold(_ paths: (String, String)) async throws -> ClosedRange<UInt64> {
         let program = """
             import os, signal, socket, sys, time

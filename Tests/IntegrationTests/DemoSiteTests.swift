@@ -120,7 +120,7 @@ struct DemoSiteTests {
         let counts = Dictionary(log.map { ($0.url, 1) }, uniquingKeysWith: +)
         let mayRepeat = Set(truth.heals.map(\.url) + truth.errors.map(\.url) + truth.broken.map(\.url))
         for (url, count) in counts where !mayRepeat.contains(url) {
-            // A robots.txt that fails is tried again like a page, and then every 30 s at most.
+            // A failing robots.txt is retried like a page, and after that at most once every 30 s.
             var countMax = 1
             if url.hasSuffix("/robots.txt") {
                 let times = log.filter { $0.url == url }.map(\.tNs).sorted()
@@ -137,7 +137,7 @@ struct DemoSiteTests {
     }
 }
 
-/// Checks every item of a whole crawl against the site's truth.
+/// Checks every item of a whole crawl against the site's expected results.
 func expectItems(_ run: CrawlRun, _ truth: PublishedTruth) {
     #expect(Set(run.items.map(\.url)).count == run.items.count, "one item a URL")
     let items = Dictionary(run.items.map { ($0.url, $0) }, uniquingKeysWith: { first, _ in first })

@@ -1,5 +1,5 @@
-// Real documentation, served by a real nginx: what mocra finds is what an independent script finds.
-// The script (support/reachable.py) shares no code with mocra.
+// Crawls real documentation served by nginx, and compares the pages found with those of an independent
+// script. The script (support/reachable.py) shares no code with mocra.
 import Foundation
 import TestSupport
 import Testing
@@ -10,7 +10,7 @@ struct DocumentationTests {
         var package: String
         var folder: String
         var start: String
-        /// Less than this means that the package, the server or the script is broken.
+        /// Fewer pages than this mean that the package, the server or the script is broken.
         var pagesMin: Int
         var testDescription: String { package }
     }

@@ -9,7 +9,7 @@ private enum EmbedExample {
 
     static let program = Bundle.main.bundlePath + "/EmbedExample"
 
-    /// One value of the file that it writes.
+    /// One record of the example's output file.
     struct Value: Decodable, Sendable {
         var url: String
         var status: Int?

@@ -6,8 +6,8 @@ import Testing
 
 @Suite("A crawl of hostile origins", .sharesMachine)
 struct HostileCrawlTests {
-    /// One origin with a page that links to every behaviour, and a slow one that keeps the crawl going until
-    /// it is let go.
+    /// Two origins: one has a page that links to every hostile behaviour, and a slow one keeps the crawl
+    /// running until `isReleased` is set.
     private final class Origins: Sendable {
         let behaviours: [HostileBehaviour]
         let hostile: ScriptedOrigin

@@ -1,4 +1,4 @@
-// A crawl that leaves pages out says why and what helps.
+// Tests that a crawl that misses pages reports the cause and a remedy.
 import TestSupport
 import Testing
 

@@ -35,7 +35,7 @@ actor MachineGate {
     }
 }
 
-/// Takes the machine for each test of a suite.
+/// A trait that acquires `MachineGate` for each test of a suite.
 struct MachineUse: SuiteTrait, TestTrait, TestScoping {
     var alone: Bool
     var isRecursive: Bool { true }
@@ -56,8 +56,8 @@ struct MachineUse: SuiteTrait, TestTrait, TestScoping {
 }
 
 extension Trait where Self == MachineUse {
-    /// Beside other tests.
+    /// The test may run concurrently with other tests.
     static var sharesMachine: Self { MachineUse(alone: false) }
-    /// While no other test of this target runs.
+    /// The test runs while no other test that uses the gate is running.
     static var needsMachineAlone: Self { MachineUse(alone: true) }
 }

@@ -1,5 +1,5 @@
-// Runs the built mocra as its users do, and reads what it wrote.
-// It must not know the library behind the command: files, pipes, exit codes and signals only.
+// Runs the built mocra as its users do, and reads its output. These helpers must use only files, pipes, exit
+// codes and signals, never the library behind the command.
 import Foundation
 import Glibc
 import TestSupport
@@ -48,7 +48,7 @@ struct CrawlRun: Sendable {
     var process: ProcessResult
     var items: [CrawlItem]
 
-    /// The URLs of the pages, each once however often it came.
+    /// The distinct URLs of the pages.
     var pages: Set<String> { Set(items.filter(\.isPage).map(\.url)) }
 
     /// The only item for a URL. A duplicate fails the test.
@@ -60,7 +60,8 @@ struct CrawlRun: Sendable {
 }
 
 enum Mocra {
-    /// The binary: `MOCRA_TEST_BINARY`, else beside these tests, else what was built last here.
+    /// The binary's path: `MOCRA_TEST_BINARY`, or else the first found beside these tests, in .build/debug or
+    /// in .build/release.
     static func binary() throws -> String {
         if let path = ProcessInfo.processInfo.environment["MOCRA_TEST_BINARY"] {
             guard FileManager.default.isExecutableFile(atPath: path) else {
@@ -122,7 +123,7 @@ enum Mocra {
         return CrawlRun(process: result, items: try items(text))
     }
 
-    /// The items of JSON Lines; a line that is no item throws, with the line in the message.
+    /// Decodes JSON Lines into items. An invalid line throws an error that quotes it.
     static func items(_ text: String) throws -> [CrawlItem] {
         let decoder = JSONDecoder()
         decoder.keyDecodingStrategy = .convertFromSnakeCase
@@ -164,9 +165,9 @@ func expectEnded(
     }
 }
 
-/// Checks that a person reads one line that says what went wrong and where.
+/// Checks that exactly one line of standard error mentions all of `words`.
 ///
-/// Usage hints may follow it: they start with another word than the message.
+/// A few other lines, such as usage hints, are allowed.
 func expectOneClearLine(
     _ result: ProcessResult, mentions words: [String], sourceLocation: SourceLocation = #_sourceLocation
 ) {

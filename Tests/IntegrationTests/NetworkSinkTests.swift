@@ -1,4 +1,5 @@
-// `-o URL` and `-o postgres:TABLE` on crawls that are killed: each item arrives, and none twice by its key.
+// Tests `-o URL` and `-o postgres:TABLE` on crawls that are killed. Every item must arrive, with no duplicate
+// keys.
 import Foundation
 import Glibc
 import TestSupport
@@ -8,7 +9,7 @@ import Testing
 struct NetworkSinkTests {
     private static let pages = 300
 
-    /// Starts the crawl again and again, killing it at random moments, until it ends by itself.
+    /// Starts the crawl and kills it at a random moment, up to six times, and then runs it to completion.
     private func crawlWithKills(_ arguments: [String], state: String, seed: UInt64) async throws {
         var random = SeededRandom(seed: seed)
         for _ in 0..<6 {

@@ -1,15 +1,15 @@
-// `mocra run` as a process of its own, and the commands that talk to it.
+// Runs `mocra run` as a separate process, and the commands that call its API.
 import Foundation
 import TestSupport
 import Testing
 
-/// A node's process and where its API is.
+/// A node's process and the address of its API.
 struct NodeProcess: Sendable {
     static let environment = ["MOCRA_API__API_KEY": "lab-key"]
 
     var process: RunningProcess
     var api: String
-    /// A file with its key.
+    /// The path of the file that holds the API key.
     var key: String
 
     /// A node configuration with an API on a free port and no politeness delay. `api` adds keys to that

@@ -216,7 +216,7 @@ struct NodeProcessTests {
         func shell(_ text: String) -> [String] {
             ["-ec", "cd \(folder.path)\nmocra() { \(binary) \"$@\"; }\n\(text)"]
         }
-        // The last command of the first block becomes the shell's own process, which a signal then reaches.
+        // The shell execs the first block's `mocra run`, so that signals reach mocra itself.
         let start = blocks[0].replacing("\nmocra run", with: "\nexec \(binary) run")
         let process = try RunningProcess("/bin/sh", shell(start))
         let mark = "the API listens at "

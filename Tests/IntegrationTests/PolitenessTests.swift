@@ -1,4 +1,4 @@
-// Delays between the requests to one host: as they left the crawler, and as the demo site's log has them.
+// Tests the delay between requests to one host, using kernel timestamps and the demo site's log.
 import Foundation
 import TestSupport
 import Testing
@@ -74,7 +74,7 @@ struct PolitenessTests {
         expectKept(log) { (slow[$0] ?? 0) * 1_000 }
     }
 
-    /// No interval between the requests to one host is shorter than tolerated.
+    /// Checks that requests to each host are at least its delay apart, within the tolerance.
     private func expectKept(_ log: [PublishedLog.Entry], delayMs: (String) -> Double) {
         for (host, entries) in Dictionary(grouping: log, by: \.host) {
             let sorted = entries.sorted { $0.tNs < $1.tNs }

@@ -17,7 +17,7 @@ struct PrivateAddressTests {
 
     private static let namespace = ["--net", "--map-root-user"]
 
-    /// Whether a network namespace may be made: as root, or where users may make namespaces.
+    /// Whether a network namespace can be created, which needs root or unprivileged user namespaces.
     @Sendable private static func mayMakeNamespace() async throws -> Bool {
         try await run("/usr/bin/unshare", namespace + ["true"]).exitCode == 0
     }

@@ -1,5 +1,5 @@
-// `mocra-bench queue` as its users run it. Times are not judged here; allocations are: they do not depend on
-// what else the machine does.
+// Tests `mocra-bench queue` from the command line. Allocations are checked but times are not, because only
+// times depend on the machine's load.
 import Foundation
 import TestSupport
 import Testing

@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Stopping a crawl", .sharesMachine)
 struct StoppingTests {
-    /// A start page, and pages that are answered once `opened` says so.
+    /// Serves a seed page at once, and holds the responses for its links until `opened` returns true.
     private func gatedOrigin(opened: @escaping @Sendable () -> Bool) throws -> ScriptedOrigin {
         let start = "<title>start</title>" + (0..<50).map { "<a href=\"/page/\($0)\">\($0)</a>" }.joined()
         return try ScriptedOrigin { request in
@@ -95,7 +95,7 @@ struct StoppingTests {
         let run = try await Mocra.crawl([origin.url("/")], ["--max-time", "5s", "--quiet"], delayMs: 100)
         expectEnded(run.process, ExitCode.limited)
         #expect(run.process.durationMs >= 4_900)
-        // The delay allows 100 pages only to a crawl that runs for twice its limit.
+        // At this delay, 100 pages would take twice the time limit.
         #expect((5..<100).contains(run.pages.count), "\(run.pages.count)")
     }
 

@@ -1,4 +1,5 @@
-// The trap guard spares finite sites, ends endless ones, and gives back what it deferred.
+// Tests that the trap guard allows finite sites and cuts off endless ones, and that a resume can fetch the
+// URLs that it blocked.
 import TestSupport
 import Testing
 

@@ -1,4 +1,4 @@
-// What a person can get wrong on the command line, and outputs that cannot be written.
+// Tests command-line usage errors, and outputs that cannot be written.
 import Foundation
 import Glibc
 import TestSupport
@@ -179,7 +179,7 @@ struct OutputFailureTests {
 
     @Test("A closed output pipe ends the crawl with exit code 1 and a message, not SIGPIPE")
     func closedReader() async throws {
-        // Many more than all queues hold, since the crawl goes on while this test looks at the pipe.
+        // Far more pages than all queues hold, because the crawl continues while the test inspects the pipe.
         let pages = 20_000
         let origin = try linkedPages(pages)
         let pipe = try SmallPipe(capacity: 4_096)
@@ -199,7 +199,7 @@ struct OutputFailureTests {
     }
 }
 
-/// A start page with links to that many pages.
+/// Serves a seed page that links to `count` pages.
 func linkedPages(_ count: Int) throws -> ScriptedOrigin {
     let start = "<title>start</title>" + (0..<count).map { "<a href=\"/page/\($0)\">\($0)</a>\n" }.joined()
     return try ScriptedOrigin { request in
@@ -231,7 +231,7 @@ final class SmallPipe: Sendable {
         closeWriteEnd()
     }
 
-    /// Bytes that wait in the pipe.
+    /// The number of unread bytes in the pipe.
     func fill() -> Int {
         var count: Int32 = 0
         _ = unsafe ioctl(readEnd, UInt(FIONREAD), &count)

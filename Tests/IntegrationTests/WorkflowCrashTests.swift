@@ -152,7 +152,7 @@ struct WorkflowCrashTests {
         var random = SeededRandom(seed: seed)
         for number in 0..<kills {
             let process = try Mocra.start(arguments)
-            // Every third kill falls into the start of the process. The others are spread over the crawl.
+            // Every third kill hits the process's start-up. The others are spread over the crawl.
             let isEarly = number % 3 == 0
             let requests = isEarly ? 0 : Shop.requestsBeforeGate * number / kills
             #expect(try await eventually { shop.origin.requests.count >= requests })

@@ -1,12 +1,11 @@
-// The distance that a host in trouble gets, under virtual time: when it grows, how far, and that it goes
-// back.
+// Tests on virtual time when a struggling host's adaptive delay grows, how far, and that it shrinks again.
 
 import MocraFastPath
 import Testing
 
 @testable import MocraEngine
 
-/// A host of which one request a time is made, with the distance that the machine wants.
+/// A host that gets one request at a time. `askedMs` is its base delay, which the machine may lengthen.
 private struct VirtualHost {
     var machine: AdaptiveDelayMachine
     var askedMs: Int
@@ -19,7 +18,7 @@ private struct VirtualHost {
 
     var delayMs: Int { machine.delayMs(asked: askedMs) }
 
-    /// The distances after so many answers in a row.
+    /// Records `count` responses in a row, and returns the delay after each.
     @discardableResult
     mutating func answer(_ count: Int, afterMs latencyMs: Double?) -> [Int] {
         (0..<count).map { _ in
@@ -113,7 +112,7 @@ struct AdaptiveDelayTests {
 
     // MARK: In the frontier
 
-    /// Fetches a page and ends it with that sign.
+    /// Fetches the next page, and finishes it with `sign` as the fetch's outcome.
     private func fetch(_ frontier: inout VirtualFrontier, _ sign: HostReport.Sign) throws {
         let (id, _) = try frontier.fetch()
         frontier.machine.fetchEnded(id, sentAt: nil, HostReport(sign, at: frontier.now))

@@ -9,7 +9,7 @@ struct AddressBreakerTests {
         LoopInstant(nanoseconds: 0).advanced(byMs: seconds * 1_000)
     }
 
-    /// A connection times out every five seconds.
+    /// A breaker that has seen a connection time out every five seconds, on each of `hosts` hosts in turn.
     private func breaker(hosts: Int, until end: Int) -> AddressBreakerMachine {
         var breaker = AddressBreakerMachine()
         for time in stride(from: 5, through: end, by: 5) {

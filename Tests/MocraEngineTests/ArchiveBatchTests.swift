@@ -1,4 +1,4 @@
-// When an archive's pages wait for each other, and their digests.
+// Tests when an archive batches its pages, and the digests of pages that are hashed together.
 import MocraFastPath
 import Testing
 

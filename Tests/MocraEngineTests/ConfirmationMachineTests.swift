@@ -4,7 +4,7 @@ import Testing
 @testable import MocraEngine
 
 @Suite struct ConfirmationMachineTests {
-    /// A list that begins 20 sites per second.
+    /// Simulates a crawl of a seed list that starts 20 new sites per second.
     private struct Crawl {
         var machine = ConfirmationMachine()
         var now = LoopInstant(nanoseconds: 1_000_000_000_000)

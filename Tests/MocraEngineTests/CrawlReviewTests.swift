@@ -1,4 +1,4 @@
-// The parts behind a crawl's warnings, and the defaults that a resumed run keeps.
+// Tests the components that produce a crawl's warnings, and the defaults that a resumed run keeps.
 
 import MocraFastPath
 import TestSupport

@@ -29,7 +29,7 @@ struct DeadLetterStreamTests {
         return bytes
     }
 
-    /// Imports in pieces of `sizes`.
+    /// Imports `bytes`, split into chunks of the given `sizes`.
     private func imported(
         _ bytes: [UInt8], _ policy: DeadLetterImportPolicy = .refuse, sizes: [Int]? = nil,
         stream: DeadLetterStream = .init()
@@ -136,7 +136,7 @@ struct DeadLetterStreamTests {
         let lines = try await imported(
             endless + [10] + line, .skip, sizes: Array(repeating: 999, count: 40), stream: small)
         #expect(lines.added == 1 && lines.faults.map(\.number) == [1])
-        // A map that says it has a string of 4 GiB.
+        // A map whose value claims to be a 4 GiB string.
         let map: [UInt8] = [0x81, 0x00, 0xdb, 0xff, 0xff, 0xff, 0xff] + endless
         let maps = try await imported(map, .skip, sizes: Array(repeating: 999, count: 30), stream: small)
         #expect(maps.added == 0 && maps.faults.count == 1)

@@ -101,7 +101,7 @@ struct DomainOrderTests {
         #expect(pages == expected)
     }
 
-    /// The members that remain of 1,000 after 4,000 pages. Each host has a delay of one second.
+    /// Activates 1,000 hosts, each with a one-second delay. Returns the working set's size after 4,000 pages.
     private func remainingMembers(pageMs: Int, responseMs: Int = 0, stallMs: Int = 0) -> Int {
         let weights = DomainWeights(isOpen: false)
         var (set, now) = (WorkingSetMachine(poolSize: 8_192, weights: weights), start)
@@ -157,7 +157,7 @@ struct DomainOrderTests {
         #expect(resumed == Array(0..<100))
     }
 
-    /// Returns the pages in flight after a minute, of which there would be 1,000 without a limit.
+    /// Returns the number of fetches in flight after a minute. Without a load limit it would be 1,000.
     private func settledLoad(responseMs: (_ inFlight: Int) -> Int) -> Int {
         var (machine, now, inFlight) = (LoadLimitMachine(limitMax: 1_000, .shard), start, 40)
         for step in 0..<120 {

@@ -7,7 +7,8 @@ import Testing
 
 @Suite("Engine: crawling", .timeLimit(.minutes(10)))
 struct EngineCrawlTests {
-    /// `hosts` hosts of `pages` pages, each linking to the next two of its host and to one of the next host.
+    /// Builds `hosts` hosts with `pages` pages each. A page links to the next two pages of its host, and to
+    /// one page of the next host.
     private func web(hosts: Int, pages: Int) -> (site: FakeSite, urls: [String]) {
         let site = FakeSite()
         var urls: [String] = []
@@ -33,7 +34,7 @@ struct EngineCrawlTests {
     {
         let (site, urls) = web(hosts: 9, pages: 40)
         let crawled = try await crawl(site, from: ["http://h0.test/0"], lanes: lanes, allow: ["*.test"]) {
-            // Only the nine hosts answer; the others of *.test give 404 pages.
+            // Only the nine hosts have pages. Other *.test hosts return 404.
             $0.politeness.robots = .ignore
         }
         #expect(crawled.urls.filter { !$0.contains("elsewhere") } == urls)

@@ -119,7 +119,7 @@ struct EngineDurableTests {
             RunOptions(), downloader: FakeDownloader(site, lanes: 2), store: Reopened(store))
         #expect(whole.outcome == .completed && whole.ledger.done == urls.count)
         #expect(sink.lines.count + rest.lines.count == urls.count)
-        // Nothing is left, and a third start finds nothing to do.
+        // The crawl is complete, so a third run has nothing to fetch.
         let third = try engine(["http://h0.test/0"], [KeepingSink()])
         let visits = site.visits.count
         let empty = try await third.run(

@@ -121,7 +121,7 @@ final class FakeDownloader: Downloader {
     }
 }
 
-/// A lane on a thread.
+/// A download lane that runs on its own thread.
 final class FakeLane: DownloadLane {
     fileprivate let thread: NamedThread
     private let site: FakeSite
@@ -177,7 +177,7 @@ final class FakeLane: DownloadLane {
     }
 }
 
-/// A sink that keeps the lines.
+/// A sink that records its output lines in memory.
 final class KeepingSink: Sink {
     private let state = Mutex<(lines: [String], isClosed: Bool)>(([], false))
     private let failure: SinkError?

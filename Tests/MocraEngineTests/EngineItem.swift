@@ -1,4 +1,4 @@
-// The site module's items as the engine's tests read them back, and a crawl in one call.
+// Decodes the site module's items, and runs a whole test crawl in one call.
 
 import Foundation
 import MocraFastPath

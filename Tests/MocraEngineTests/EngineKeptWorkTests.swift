@@ -7,7 +7,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// Pages that lead to a second node, which a later version may lack.
+/// A module whose list step leads to a detail step. `hasDetail: false` models a version without that step.
 private struct Growing: Module {
     static let name = "growing"
     let hasDetail: Bool
@@ -52,7 +52,7 @@ private struct Growing: Module {
     }
 }
 
-/// Numbered pages, sent one by one.
+/// A module that streams requests for `count` numbered pages, one at a time.
 private struct Many: Module {
     static let name = "many"
     let count: Int

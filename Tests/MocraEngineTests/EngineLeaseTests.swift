@@ -54,7 +54,7 @@ struct EngineLeaseTests {
         return lease
     }
 
-    /// Runs under a lease that is renewed until `isLost` holds.
+    /// Runs under a lease that is renewed until `isLost` returns true.
     private func run(
         to sink: RecordingServerSink, until isLost: @escaping @Sendable () -> Bool
     ) async throws -> RunSummary {

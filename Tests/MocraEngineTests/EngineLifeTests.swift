@@ -1,4 +1,4 @@
-// How runs begin and end: limits, stop, cancel, failing sinks, modules that throw.
+// Tests how runs start and end: limits, stopping, cancellation, failing sinks and modules that throw.
 
 import MocraFastPath
 import Synchronization
@@ -7,7 +7,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// A site without end: every page links to the next two.
+/// A spider for an endless site, where every page links to two more.
 private struct Endless: Spider {
     static let name = "endless"
     var start: [Request] { ["http://a.test/1"] }

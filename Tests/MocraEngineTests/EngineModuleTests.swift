@@ -1,4 +1,4 @@
-// Modules in a running engine: nodes with typed input, modules that throw, large pages, events of a page.
+// Tests modules in a running engine: typed step inputs, modules that throw, large pages and page events.
 
 import Foundation
 import MocraFastPath
@@ -11,7 +11,7 @@ private struct Failed: Error, CustomStringConvertible {
     var description: String { "no price on the page" }
 }
 
-/// Two nodes: a list whose pages lead to details by number.
+/// A module with two steps: the list step passes numbers to the detail step.
 private struct Catalogue: Module {
     static let name = "catalogue"
     static let version = 3

@@ -7,7 +7,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// A server that gives each new visitor a cookie, and turns each away after some pages.
+/// A server that gives each new visitor a cookie, and rejects that visitor after `patience` pages.
 private final class Wary: Sendable {
     struct State {
         var made = 0
@@ -15,7 +15,7 @@ private final class Wary: Sendable {
         var left: [String: Int] = [:]
         var pages: [String: Int] = [:]
         var refused = 0
-        /// Visitors that came back after they were turned away.
+        /// The number of requests from visitors that were already rejected.
         var stubborn = 0
     }
 

@@ -5,7 +5,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// Counts in the cache wherever it can await, and emits the count so far.
+/// Increments a shared-cache counter in each of its async hooks, and emits the current count.
 private struct Counting: Module {
     struct Page: Node {
         static let key: NodeKey = "page"

@@ -5,11 +5,11 @@ import TestSupport
 
 @testable import MocraEngine
 
-/// The kind of store that the tests run on; nil: none.
+/// The kind of store that the tests run on, or nil for no store.
 let testStore = ProcessInfo.processInfo.environment["MOCRA_TEST_STORE"]
 
 extension Engine {
-    /// As `run`, in a store of its own where the environment asks for one.
+    /// Like `run`, but uses a new store if MOCRA_TEST_STORE selects one.
     func crawl<D: Downloader>(
         _ options: RunOptions = RunOptions(), downloader: D
     ) async throws(EngineError) -> RunSummary {

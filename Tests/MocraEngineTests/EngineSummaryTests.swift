@@ -1,4 +1,4 @@
-// The summary and the progress line as pure functions of numbers.
+// Tests the formatting of the summary and the progress line, without running a crawl.
 
 import Foundation
 import MocraFastPath

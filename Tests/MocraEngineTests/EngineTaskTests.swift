@@ -109,7 +109,7 @@ struct EngineTaskTests {
         #expect(summary.outcome == .completed)
     }
 
-    /// Why the task is refused; empty if it is accepted.
+    /// Returns the error that rejects the task, or an empty string if the task is accepted.
     private func refusal(_ task: TaskInput, _ register: (Engine) throws -> Void) throws -> String {
         let engine = try engine(register)
         do {

@@ -7,7 +7,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// Fails on each page whose title says so.
+/// A spider that throws on every page that contains "changed".
 private struct Brittle: Spider {
     struct Failed: Error {}
 

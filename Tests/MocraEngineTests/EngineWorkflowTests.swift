@@ -178,7 +178,7 @@ struct EngineWorkflowTests {
         #expect(summary.notices.contains { $0.message.contains("leads back to \"login\"") })
     }
 
-    /// A page whose token is stale at first, and two that need it.
+    /// A module whose first step extracts tokens from a page. The second step rejects stale tokens.
     private struct Tokens: Module {
         static let name = "tokens"
         var workflow: Workflow {

@@ -16,7 +16,7 @@ struct ForecastTests {
         return progress
     }
 
-    /// After ten seconds at ten pages a second.
+    /// Each row gives the forecast after ten seconds of crawling at 10 pages/s.
     @Test(
         arguments: [
             // No new URLs are found, so only the queue remains.

@@ -1,5 +1,4 @@
-// The frontier under virtual time: order, delay, concurrency, robots, budgets and the ledger, one rule a
-// test.
+// Tests the frontier on virtual time: order, delay, concurrency, robots.txt, budgets and the ledger.
 
 import MocraFastPath
 import Testing
@@ -134,7 +133,7 @@ struct FrontierMachineTests {
         frontier.advance(ms: 999)
         #expect(frontier.isWaiting(frontier.next(), ms: 1))
         frontier.advance(ms: 1)
-        // The first is still running: concurrency allows two.
+        // The first fetch is still in flight, but the concurrency limit allows two.
         _ = try frontier.fetch()
         frontier.machine.fetchEnded(first, sentAt: nil)
     }

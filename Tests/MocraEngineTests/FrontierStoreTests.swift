@@ -1,4 +1,4 @@
-// The durable frontier takes each URL once.
+// Tests that the persistent frontier queues each URL only once.
 
 import MocraFastPath
 import TestSupport

@@ -1,4 +1,4 @@
-// What is in memory of a kept run's queue, against a model of the store: nothing is lost, nothing comes
+// Tests the in-memory buffer of a persistent queue against a model of the store. No URL may be lost or loaded
 // twice.
 
 import MocraFastPath
@@ -7,7 +7,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// The machine behind a reference, since an expectation cannot change a value.
+/// Wraps the machine in a class, because `#expect` cannot call a mutating method.
 private final class Windows {
     private var machine: FrontierWindowMachine
 
@@ -136,7 +136,7 @@ struct FrontierWindowTests {
     }
 }
 
-/// Lane and writer with a mailbox between them, in random turns.
+/// Models a lane and the store writer, which exchange messages and take turns at random.
 private struct Model {
     private enum Mail {
         case found(FrontierKey)
@@ -149,9 +149,9 @@ private struct Model {
 
     let windows = Windows(budget: 40)
     private(set) var disk: Set<FrontierKey> = []
-    /// In the order in which they came, so that a seed always gives the same run.
+    /// The buffered URLs, in arrival order so that a seed always gives the same run.
     private(set) var memory: [FrontierKey] = []
-    /// Those that wait for a moment of their own: as many as there are places.
+    /// Buffered URLs that are scheduled for later. At most 40 are tracked, which is the buffer's budget.
     private(set) var waiting: Set<FrontierKey> = []
     private(set) var done: Set<FrontierKey> = []
     private(set) var sequence: UInt64 = 0

@@ -30,7 +30,7 @@ private struct BroadCrawl {
     /// Hosts that never accept a connection.
     var isDead: (Int) -> Bool = { _ in false }
     var pace: ModulePace?
-    /// Nil for a sink without a limit. Once a second, a sink takes this many pages.
+    /// The number of pages that the sink accepts once per second, or nil for no limit.
     var sinkPagesPerSecond: Int?
     /// Whether each page waits until it is written, as for an archive, rather than only for a full outbox.
     var waitsForEachPage = false
@@ -83,7 +83,7 @@ private struct BroadCrawl {
         }
     }
 
-    /// Pauses the lane. As it resumes, a sink holds it up for a moment.
+    /// Pauses the lane. When it resumes, sink backpressure holds it briefly.
     mutating func pause(seconds: Int) {
         nowMs += seconds * 1_000
         frontier.workingSet.heldBySink(at: now)

@@ -1,5 +1,4 @@
-// The Swift of the guides on scheduling and on network sinks, so that it is compiled; a test compares the
-// two.
+// Compiles the Swift code of the scheduling and network sink guides. A test compares it with the guides.
 
 import MocraEngine
 import MocraFastPath

@@ -1,4 +1,4 @@
-// The code of docs/guides/first-module.md and testing.md: compiled, and what can be run is run.
+// Compiles the code of docs/guides/first-module.md and testing.md, and runs it where possible.
 
 import MocraEngine
 import MocraFastPath

@@ -3,7 +3,7 @@ import Testing
 @testable import MocraEngine
 
 struct HandoverResumeTests {
-    /// The hosts of each read, in a store of 1,000 hosts with one URL each.
+    /// Returns the hosts in each batch of reads from a store of 1,000 hosts with one URL each.
     private func reads(beginningWith hosts: [UInt64]) -> [[UInt64]] {
         var windows = FrontierWindowMachine(budget: 100_000)
         windows.resume()

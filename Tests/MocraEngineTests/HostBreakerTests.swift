@@ -1,4 +1,4 @@
-// A host that does not answer, under virtual time: when it rests, what tries it, and how it is given up.
+// Tests a host's circuit breaker on virtual time: backoff, probe requests and abandoning the host.
 
 import MocraFastPath
 import Testing
@@ -7,14 +7,14 @@ import Testing
 
 private let silence = FetchFailure(kind: .timeoutConnect, message: "no connection", isRetryable: true)
 
-/// What a host says that is asked too much.
+/// The failure for a 429 response from a host that is rate-limiting the crawler.
 let refusal = FetchFailure(kind: .http429, message: "the server returned status 429", isRetryable: true)
 
 @Suite("Host breaker")
 struct HostBreakerTests {
     private let start = LoopInstant(nanoseconds: 1_000_000_000)
 
-    /// Ends `count` first fetches without an answer; gives the rest that the last of them brought.
+    /// Records `count` fetches without a response. If the last one starts a backoff, returns when it ends.
     private func fail(
         _ breaker: inout HostBreakerMachine, _ count: Int = 1, isFirst: Bool = true, at now: LoopInstant
     ) -> LoopInstant? {
@@ -107,11 +107,11 @@ struct HostBreakerTests {
 
     // MARK: In the frontier
 
-    /// Crawls until nothing is left, as a lane does, over a web in which a fetch without an answer takes five
-    /// seconds.
+    /// Simulates a lane that crawls until the frontier is empty. A fetch that gets no response times out
+    /// after five seconds.
     private struct VirtualCrawl {
         var frontier: VirtualFrontier
-        /// Whether a URL is answered at that moment.
+        /// Whether a request for the URL gets a response at the given time.
         var answers: (String, LoopInstant) -> Bool
         var fetches = 0
         var done = 0

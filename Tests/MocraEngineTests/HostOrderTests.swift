@@ -1,4 +1,4 @@
-// What an operator orders of a host while it is crawled.
+// Tests an operator's overrides for a host during a crawl: changing its delay, blocking it and dropping it.
 import MocraFastPath
 import Testing
 

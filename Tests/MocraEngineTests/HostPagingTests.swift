@@ -6,7 +6,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// A lane's windows and the store's writer, which take turns at random.
+/// Models a lane's frontier buffers and the store writer, which take turns at random.
 private struct PagingModel {
     private enum Mail {
         case found(FrontierKey)
@@ -97,7 +97,7 @@ private struct PagingModel {
             done.insert(key.sequence)
             visits[Int(host)] += 1
             orders.append(.settle(key))
-            // In this order no refill starts that the unloading would have to wait for.
+            // Unload first: `settled` could start a refill, and the unload would have to wait for it.
             if !keys.isEmpty { windows.unload(host, keys) }
             request(windows.settled(key))
             memory[host] = nil
@@ -217,8 +217,8 @@ struct HostPagingTests {
     private static let longHosts = 3
     private static let longPages = 300
 
-    /// Each host has a home page that the hub lists, and a second page that only another host links to. A
-    /// few hosts have more pages than a visit.
+    /// Each host has a home page that the hub lists, and a second page that only another host links to. A few
+    /// hosts have more pages than one visit fetches.
     private func web() -> FakeSite {
         let site = FakeSite()
         site.set("http://hub.test/", .page((0..<Self.hosts).map { "http://h\($0).test/" }))

@@ -1,4 +1,4 @@
-// What `mocra new titles` writes, compiled here; a test of the command compares the texts.
+// Compiles the code that `mocra new titles` writes. A test of the command compares it with this file.
 import MocraEngine
 import MocraFastPath
 import Testing

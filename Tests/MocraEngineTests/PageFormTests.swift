@@ -1,4 +1,4 @@
-// Forms of pages as requests, and requests with a body.
+// Tests building requests from HTML forms, and requests with a body.
 import MocraFastPath
 import TestSupport
 import Testing
@@ -10,7 +10,7 @@ import Testing
         Response(try FixturePage("http://a.test/dir/page?old=1", html: html))
     }
 
-    /// Method, URL and body of a form that a page has.
+    /// Returns the method, URL and body of the request that submits a form in `html`.
     private func sent(
         _ html: String, _ selector: String = "form", _ values: KeyValuePairs<String, String?> = [:],
         button: String? = nil

@@ -6,7 +6,8 @@ import Testing
 
 @Suite("Rate limits of hosts")
 struct RateLimitTests {
-    /// The pages and refusals per second of a host without a delay. Each 429 pauses it for a second.
+    /// Returns the successful pages and the 429s per second for a host without a configured delay. Each 429
+    /// pauses the host for a second.
     private func rate(seconds: Int, allows: (_ ms: Int) -> Bool) -> (pages: Double, refused: Double) {
         var politeness = HostPoliteness(delayMs: 0, concurrency: 1, adaptiveMsMax: 60_000)
         var (now, pages, refusals) = (LoopInstant(nanoseconds: 0), 0, 0)

@@ -13,7 +13,7 @@ struct OneStepSpider: Spider {
 }
 
 @Suite struct RecrawlDecisionTests {
-    /// A pass at time 100 has read a list, which no longer has the item that it had at time 50.
+    /// The state after a recrawl at time 100 has read a list page that no longer has an item seen at time 50.
     private struct Situation {
         var page = PageRow(url: "http://a.test/", step: "list")
         var item = ItemRow(createdAt: 1)

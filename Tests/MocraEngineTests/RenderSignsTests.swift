@@ -3,7 +3,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// What `auto` reads in every page, whether or not it renders it.
+/// Tests the signs of JavaScript content that `auto` rendering checks on every page.
 @Suite struct RenderSignsTests {
     private func response(_ html: String) throws -> Response {
         let page = PendingRequest(

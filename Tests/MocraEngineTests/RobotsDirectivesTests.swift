@@ -8,7 +8,7 @@ import Testing
 @testable import MocraExtraction
 @testable import MocraModel
 
-/// `noindex`, `nofollow`, and the moment behind `unavailable_after` in seconds since 1970.
+/// Builds the expected directives. `seconds` is the `unavailable_after` date as Unix time.
 private func directives(_ noindex: Bool, _ nofollow: Bool, _ seconds: Int64? = nil) -> RobotsDirectives {
     var directives = RobotsDirectives()
     directives.noindex = noindex

@@ -1,4 +1,4 @@
-// The fetch budget of robots.txt files: a slow one holds neither its host's other origins nor a lane's
+// Tests the limit on robots.txt fetches. A slow one must block neither its host's other origins nor a lane's
 // workers.
 
 import MocraFastPath

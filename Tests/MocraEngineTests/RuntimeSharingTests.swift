@@ -12,7 +12,7 @@ private struct TestRuntime {
 
         var summary: RunSummary { get async throws { try await task.value } }
 
-        /// Waits until a fetch of the run is in flight, or waits for another run.
+        /// Waits until the run reports a fetch in flight. That fetch may itself be waiting for another run.
         func fetches() async throws {
             let isFetching = try await eventually { await engine.progress().inFlight > 0 }
             try #require(isFetching)
@@ -402,7 +402,7 @@ struct SharedAddressTests {
                 })
         }
         for run in runs { _ = try await run.summary }
-        // A lower bound, which a slow machine cannot break.
+        // This checks only a lower bound, so a slow machine cannot fail it.
         #expect(monotonicNanoseconds() - start >= 1_200_000_000)
         #expect(origin.requests.count == 4)
         await test.runtime.close()

@@ -1,4 +1,4 @@
-// The scheduler's rules in virtual time: late starts, runs that take long, clocks that are changed, restarts.
+// Tests the scheduler on virtual time: late starts, long runs, clock changes and restarts.
 
 import TestSupport
 import Testing

@@ -90,7 +90,7 @@ struct SharedStoreTests {
             isAtGate.set(true)
             gate.wait()
         }
-        // Otherwise the thread could take some of the following jobs together with the gate.
+        // Wait until the writer is blocked, or it could batch some of the next jobs with the blocking one.
         try #require(try await eventually { isAtGate.value })
         first.writer.submit {
             $0.put(.seen, [1], [1])

@@ -5,15 +5,15 @@ import MocraEngine
 import TestSupport
 import Testing
 
-/// The program that opens stores in another process: it lies beside the test bundle, which a helper of the
-/// toolchain may have loaded.
+/// The path of StoreChild, which opens stores in another process. It is next to the test bundle, which is not
+/// the main bundle if a toolchain helper has loaded it.
 private let storeChild: String = {
     let bundle = CommandLine.arguments.first { $0.hasSuffix(".xctest") }
     let products = bundle.map { URL(fileURLWithPath: $0).deletingLastPathComponent() }
     return (products ?? Bundle.main.bundleURL).appendingPathComponent("StoreChild").path
 }()
 
-/// Lines that a process has written so far, whole ones only.
+/// The complete lines that the process has written so far.
 private func lines(of process: RunningProcess) -> [Substring] {
     let text = process.standardOutput
     guard let end = text.lastIndex(of: "\n") else { return [] }
@@ -111,7 +111,7 @@ private func lines(of process: RunningProcess) -> [Substring] {
         #expect(kill(last, 0) == -1, "its child lives on")
     }
 
-    /// Runs a script in a mount namespace of its own, whose mounts go with it.
+    /// Runs a script in its own mount namespace, so its mounts disappear when it exits.
     private func script(_ text: String, _ place: StorePlace) async throws -> ProcessResult {
         try await run(
             "/usr/bin/unshare", ["--mount", "/bin/sh", "-ec", text],

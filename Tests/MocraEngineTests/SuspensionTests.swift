@@ -10,7 +10,7 @@ import Testing
 private struct Orders: Module {
     static let name = "orders"
     var timeout: Duration?
-    /// Nil: even numbers are approved of, odd ones are not.
+    /// The decision on timeout. If nil, even numbers are approved and odd ones are rejected.
     var timeoutDecision: Decision?
     var workflow: Workflow {
         Workflow { Offers(timeout: timeout, timeoutDecision: timeoutDecision) --> Order() --> Report() }
@@ -50,7 +50,7 @@ private struct Orders: Module {
         }
     }
 
-    /// Starts by itself: once an order leads to nothing, or when nothing else is left.
+    /// Starts automatically when an order produces no output, or when no other work is left.
     struct Report: Node {
         static let key: NodeKey = "report"
 

@@ -54,7 +54,7 @@ struct TaskStreamTests {
         return try lines.map { try decoder.decode(Line.self, from: Data($0.utf8)) }
     }
 
-    /// Gives the tasks to a standing run, which completes when it is idle. It is cancelled after `visitsMax`.
+    /// Adds the tasks to a standing run, which completes when idle. Cancels it after `visitsMax` requests.
     private func run(
         _ tasks: [StreamTask], on engine: Engine, _ site: FakeSite, _ store: MemoryStore,
         visitsMax: Int = .max
@@ -117,7 +117,7 @@ struct TaskStreamTests {
         #expect(site.count("http://c.test/") == 0)
     }
 
-    /// A host and its `www` twin give a task's pages concurrent commits.
+    /// Each task spans a host and its `www` variant, so its pages can be committed concurrently.
     @Test func everyStreamedTaskGetsOneResultDespiteRepeatedRunCancellations() async throws {
         let (site, store, directory) = (FakeSite(), MemoryStore(), try TemporaryDirectory())
         var tasks: [StreamTask] = []

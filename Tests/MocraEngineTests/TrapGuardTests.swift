@@ -1,12 +1,12 @@
-// The trap guard of a host: which shapes of URLs it closes, after how many pages, and which it leaves open.
+// Tests a host's trap guard: which URL patterns it blocks, after how many pages, and which it allows.
 
 import MocraFastPath
 import Testing
 
 @testable import MocraEngine
 
-/// A host whose pages are fetched as long as the guard lets them. Each is found on a page of its own
-/// pattern, and links to a new URL.
+/// A host whose pages are fetched unless the guard blocks them. Each page's parent has the same URL pattern,
+/// and each page links to a new URL.
 private struct GuardedHost {
     var guardMachine = TrapGuardMachine()
     var fetched = 0

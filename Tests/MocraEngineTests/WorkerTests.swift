@@ -4,7 +4,7 @@ import Testing
 @testable import MocraWorkers
 
 @Suite struct DispatchMachineTests {
-    /// One ready worker that has the calls 1 to `count`.
+    /// A machine with one ready worker, and calls 1 to `count` submitted.
     private func busy(_ count: Int) -> DispatchMachine {
         var machine = DispatchMachine(workers: 1, timeoutMs: 100)
         for call in 1...count { _ = machine.submit(call, atMs: 0) }

@@ -1,4 +1,4 @@
-// The Swift of the guide on workflows, so that it is compiled; a test compares the two.
+// Compiles the Swift code of the workflow guide. A test compares it with the guide.
 
 import MocraEngine
 import MocraFastPath

@@ -14,7 +14,7 @@ private struct Step<Marker: Codable & Sendable>: Node {
     }
 }
 
-/// Keys of the steps, by the name of their input.
+/// The key of each step, by the name of its input type.
 private let keys = Mutex<[String: NodeKey]>(["Int": "second", "String": "Bad Key", "Double": "step"])
 
 private struct Named<Steps: StepList>: Module {

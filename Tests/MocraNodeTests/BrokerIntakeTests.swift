@@ -102,7 +102,7 @@ private struct Simulation {
     }
 }
 
-// These never suspend, and would otherwise take all threads from the tests that wait with a deadline.
+// Serialized because these tests never suspend, and would take all threads from tests with deadlines.
 @Suite(.serialized) struct BrokerIntakeTests {
     @Test(
         "a slow host's backlog of tasks stays in the broker, and does not block other hosts' tasks",

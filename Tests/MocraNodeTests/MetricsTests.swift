@@ -69,7 +69,7 @@ struct MetricsTests {
         try await node.stop()
     }
 
-    /// Each series with its value; quotes are left out.
+    /// The value of each series, keyed by its name and labels with the quotes removed.
     private static func values(_ node: TestNode) async throws -> [String: Double] {
         let text = try await node.ask("/metrics", key: nil).text.replacing("\"", with: "")
         let rows = text.split(separator: "\n").filter { !$0.hasPrefix("#") }.map { $0.split(separator: " ") }
