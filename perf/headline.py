@@ -51,6 +51,8 @@ README_ROWS = {
     "[Fetch 1 KiB over HTTP/1.1": ("fetch", "HTTP/1.1 1 KiB", "cpu_us_per_request"),
     "[Fetch 1 KiB over HTTP/2": ("fetch", "TLS HTTP/2 1 KiB", "cpu_us_per_request"),
     "[Encode": ("codec", "encode", "ns"),
+    "Decode it in place": ("codec", "decode, borrowed", "ns"),
+    "Decode it to": ("codec", "decode, owned", "ns"),
 }
 
 
