@@ -148,6 +148,7 @@ package struct RunShards {
     private func summary(of shard: UInt8) throws(StoreError) -> Summary {
         var summary = Summary(shard: shard)
         summary.seen = try HostLogRows.urlCount(in: store, from: [shard], below: Self.end(of: shard))
+        summary.queued = try SmallHosts.urlCount(ofShard: shard, in: store)
         let start = FrontierKey(host: UInt64(shard) << 56, order: 0, depth: 0, sequence: 0)
         try FrontierTable(store, .sharded).scan(from: start) { key, _ in
             guard KeyLayout.shard(ofHostKey: key.host) == shard else { return false }

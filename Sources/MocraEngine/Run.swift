@@ -215,6 +215,7 @@ final class Run: Sendable {
         guard !context.coordinator.hasEnded else { return deadline }
         if isPeriodic {
             state?.tick(at: now)
+            context.durable?.sieve.tick()
             workflows.releaseExpired()
         }
         guard let timeLimit, context.coordinator.stopCause == nil else { return deadline }

@@ -45,6 +45,16 @@ package struct URLPatterns: Sendable {
         }
     }
 
+    /// As `match`, for the bytes of a URL. Nil if an address bar may show it differently.
+    package func match(plain url: [UInt8]) -> Bool? {
+        guard labels.isEmpty, !url.contains(UInt8(ascii: "%")) else { return nil }
+        let faults = ExtractionFaults()
+        func matches(_ pattern: TextPattern?) -> Bool {
+            pattern.map { !TextMatches($0, in: [url], faults: faults).isEmpty } ?? false
+        }
+        return patterns.contains(where: matches) || decoded.contains(where: matches)
+    }
+
     private func shown(_ url: WebURL) -> String {
         var text = url.href
         if !labels.isEmpty, let range = text.firstRange(of: url.host) {

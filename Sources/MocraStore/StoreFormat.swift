@@ -8,7 +8,7 @@
 /// This row is written and synced before anything else in a new store.
 package enum StoreFormat {
     /// What this version writes.
-    package static let current = 4
+    package static let current = 5
     /// The oldest format that this version reads. Opening such a store for writing raises only its version
     /// row, so that an earlier version refuses the rows that are added from then on.
     static let oldest = 2

@@ -35,7 +35,9 @@ import Testing
         layout: KeyLayout, seed: UInt64
     ) throws {
         let store = MemoryStore()
-        var (table, batch, random) = (FrontierTable(store, layout), StoreBatch(), RandomSource(seed: seed))
+        var (table, batch, random) = (
+            FrontierTable(store, layout, omitsFingerprints: true), StoreBatch(), RandomSource(seed: seed)
+        )
         var model: [FrontierKey: FrontierRow] = [:]
         var keys: [FrontierKey] = []
         for page in 0..<20 {
@@ -84,7 +86,7 @@ import Testing
 
     @Test func `a corrupted block of stored frontier URLs is read or refused, without a crash`() throws {
         var scratch = RowWriter()
-        var segment = FrontierSegment(try row(1, host: 0, page: 1), &scratch)
+        var segment = FrontierSegment(try row(1, host: 0, page: 1), omitsFingerprints: true, &scratch)
         for number in UInt64(2)..<6 {
             let row = try row(number, host: 0, page: 1)
             let (url, identity) = (Array(row.request.url.href.utf8), try #require(row.identity))

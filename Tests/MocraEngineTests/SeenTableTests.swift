@@ -20,6 +20,7 @@ import Testing
 
     private func commit(_ table: SeenTable, _ batch: inout StoreBatch) throws {
         table.flush(&batch)
+        try table.trim(&batch)
         try store.write(batch, durably: false)
         batch.removeAll()
     }
@@ -31,7 +32,7 @@ import Testing
         let (budget, bytes) = (MemoryBudget(), 6 << 20)
         var batch = StoreBatch()
         let tables = try (0..<2 as Range<UInt64>).map { run in
-            let table = SeenTable(store, .sharded, storesLogs: true)
+            let table = SeenTable(store, .sharded, .logs)
             table.sharedBudget = (MemoryBudget.Share(budget), bytes)
             for host in run << 32..<run << 32 + 16_000 {
                 try table.put(key(0, host: host), SeenRow(fate: .done, depth: 0, parentLog: 0), &batch)
@@ -45,11 +46,11 @@ import Testing
         #expect(try tables[0].row(key(0, host: 1))?.fate == .done)
     }
 
-    @Test(arguments: [true, false], [0, 8_000, 1 << 30])
+    @Test(arguments: [SeenLayout.rows, .logs, .indexed], [0, 8_000, 1 << 30])
     func `the seen-URL table matches a simple map through evictions and restarts`(
-        storesLogs: Bool, bytesMax: Int
+        layout: SeenLayout, bytesMax: Int
     ) throws {
-        var table = SeenTable(store, .sharded, storesLogs: storesLogs)
+        var table = SeenTable(store, .sharded, layout)
         var (batch, random) = (StoreBatch(), RandomSource(seed: UInt64(bytesMax + 1)))
         var model: [URLFingerprint: SeenRow] = [:]
         var sequence: UInt64 = 0
@@ -72,15 +73,15 @@ import Testing
             }
             table.flush(&batch)
             if page % 3 == 0 { try commit(table, &batch) }
-            if page % 60 == 0 { table = SeenTable(store, .sharded, storesLogs: storesLogs) }
+            if page % 60 == 0 { table = SeenTable(store, .sharded, layout) }
         }
         try commit(table, &batch)
         #expect(try HostLogRows.urlCount(in: store, from: [], below: [0xff]) == model.count)
-        #expect(try (logRowCount() > 0) == storesLogs)
+        #expect(try (logRowCount() > 0) == (layout != .rows))
     }
 
     @Test func `the seen-URL table stores a page's links in one row, at about 16 bytes each`() throws {
-        let table = SeenTable(store, .sharded, storesLogs: true)
+        let table = SeenTable(store, .sharded, .logs)
         var batch = StoreBatch()
         for number in UInt64(0)..<96 {
             let fate = SeenRow.Fate.queued(order: 1, keyDepth: 1, sequence: 64 + number)
@@ -89,12 +90,13 @@ import Testing
         try commit(table, &batch)
         let rows = try store.rows(.seen)
         #expect(rows.count == 1 && rows[0].value.count < 96 * 17)
-        let reader = SeenTable(store, .sharded, storesLogs: true)
+        let reader = SeenTable(store, .sharded, .logs)
         #expect(try reader.row(key(40, host: 1))?.fate == .queued(order: 1, keyDepth: 1, sequence: 104))
     }
 
-    @Test func `a large host's seen URLs move to one store row each, and can still be updated`() throws {
-        let table = SeenTable(store, .sharded, storesLogs: true)
+    @Test(arguments: [SeenLayout.logs, .indexed])
+    func `a large host's seen URLs leave memory, and can still be updated`(layout: SeenLayout) throws {
+        let table = SeenTable(store, .sharded, layout)
         var batch = StoreBatch()
         let count = UInt64(SeenTable.logBytesMax / 40)
         for number in 0..<count {
@@ -104,8 +106,9 @@ import Testing
         }
         try table.put(key(3, host: 1), SeenRow(fate: .done, depth: 1, parentLog: 0), &batch)
         try commit(table, &batch)
-        #expect(try store.rows(.seen, most: 100).count == 100 && logRowCount() < 6)
-        let reader = SeenTable(store, .sharded, storesLogs: true)
+        #expect(table.memoryBytes < SeenTable.logBytesMax / 2)
+        #expect(try (store.rows(.seen, most: 300).count < 300) == (layout == .indexed))
+        let reader = SeenTable(store, .sharded, layout)
         #expect(try reader.lookUp(key(3, host: 1), wanted: .queued).row == nil)
         #expect(try reader.row(key(3, host: 1))?.fate == .done && reader.row(key(4, host: 1)) != nil)
         #expect(try !reader.lookUp(key(count, host: 1), wanted: []).isKnown)
@@ -114,14 +117,14 @@ import Testing
 
     @Test
     func `a host's fragmented seen-URL log is merged into one row when it is evicted from memory`() throws {
-        var table = SeenTable(store, .sharded, storesLogs: true)
+        var table = SeenTable(store, .sharded, .logs)
         var batch = StoreBatch()
         for number in UInt64(0)..<500 {
             try table.put(key(number, host: 1), SeenRow(fate: .done, depth: 1, parentLog: 0), &batch)
             table.flush(&batch)
         }
         try commit(table, &batch)
-        table = SeenTable(store, .sharded, storesLogs: true)
+        table = SeenTable(store, .sharded, .logs)
         table.bytesMax = 0
         #expect(try logRowCount() == 500 && table.lookUp(key(9, host: 1), wanted: []).isKnown)
         for _ in 0..<3 { try commit(table, &batch) }
@@ -134,7 +137,7 @@ import Testing
         for number in UInt64(0)..<20 {
             log.record(key(number, host: 1).identity, row(&random, sequence: number), &scratch)
         }
-        log.closeGroups(from: 0, writingTo: &valid)
+        log.closeGroups(in: 0..<log.byteCount, writingTo: &valid)
         var refused = 0
         for _ in 0..<3_000 {
             var bytes = Array(valid.bytes.dropLast(Int(random.next() % 3)))

@@ -32,6 +32,21 @@ struct SinkLagMachineTests {
         #expect(process.hold(.init(busyWorkers: 6), at: start) == nil)
     }
 
+    @Test(arguments: [(80, 20, 8, false), (80, 300, 8, true), (80, 20, 1, true), (20, 0, 64, true)])
+    func `an open crawl adds hosts unless most of its pages wait for the store`(
+        waiting: Int, fetching: Int, lanes: Int, grows: Bool
+    ) {
+        var set = WorkingSetMachine(poolSize: 1_024, weights: DomainWeights())
+        for host in 0..<200 {
+            set.register(host)
+            _ = set.added(to: host, needsRobots: false, at: start)
+            if host < 100 { set.expedite(host) }
+        }
+        set.noteCommits(waiting: waiting, fetching: fetching, lanes: lanes, at: start)
+        #expect((set.admit(at: start.advanced(byMs: 500), canFetchRobots: true) != nil) == grows)
+        #expect(set.admit(at: start.advanced(byMs: 15_000), canFetchRobots: true) != nil)
+    }
+
     @Test func `a crawl activates no new hosts while pages wait for a sink`() {
         var set = WorkingSetMachine(poolSize: 1_024)
         for host in 0..<2_000 {

@@ -41,8 +41,15 @@ package enum CommandVersion {
     /// Introduced the rows of pages whose output is on one node's disk, for runs that are submitted from then
     /// on.
     package static let outputPages: UInt8 = 6
+    /// Introduced waiting links, small hosts and indexed logs, for runs that are submitted from then on.
+    private static let linkBatches: UInt8 = 7
     /// The newest version that this build understands.
-    package static let supported: UInt8 = 6
+    package static let supported: UInt8 = 7
+
+    /// The layout of a run that was submitted at this version.
+    package static func seenLayout(at version: UInt8) -> SeenLayout {
+        version >= linkBatches ? .indexed : version >= hostLogs ? .logs : .rows
+    }
 
     /// The version that a node with these settings reports.
     package static func allowed(by raft: RaftConfiguration) -> UInt8 {

@@ -13,8 +13,7 @@ package struct RunOpening {
     /// What `RunMarks` has stored.
     let marks: Set<String>
     package let layout: KeyLayout
-    /// Whether the seen set is kept in `HostLogRows`. A run keeps the form that it began with.
-    let storesHostLogs: Bool
+    let seenLayout: SeenLayout
     let counts: StoredCounts
     /// Merges the rows that several partitions left, once the total is written with it. Nil without any.
     let merge: StoreBatch?
@@ -39,11 +38,11 @@ package struct RunOpening {
     /// Reads the run's state, and stages the missing rows for `prepare`.
     ///
     /// - Parameter names: Converts stored sink names to their current form. Nil leaves them as they are.
-    /// - Parameter separatesWork, storesHostLogs: The rules for a new run.
+    /// - Parameter separatesWork, seenLayout: The rules for a new run.
     /// - Errors: `corrupt` for unreadable rows.
     package init(
         _ store: any Store, _ registered: [CompiledModule], newRun: RunIdentifier, _ names: SinkNames? = nil,
-        separatesWork: Bool = true, storesHostLogs: Bool = true
+        separatesWork: Bool = true, seenLayout: SeenLayout = .indexed
     )
         throws(StoreError)
     {
@@ -60,9 +59,9 @@ package struct RunOpening {
         self.separatesWork = known == nil ? separatesWork : defaults == [2]
         marks = try RunMarks.stored(in: store)
         layout = try Self.layout(of: store) ?? .sharded
-        self.storesHostLogs = known == nil ? storesHostLogs : try Self.storesHostLogs(in: store)
+        self.seenLayout = known == nil ? seenLayout : try Self.seenLayout(in: store)
         if isNew {
-            batch.put(.meta, Self.layoutKey, [storesHostLogs ? 2 : 1])
+            batch.put(.meta, Self.layoutKey, [seenLayout.rawValue])
             var writer = RowWriter()
             writer.sortable(run.high)
             writer.sortable(run.low)
@@ -116,8 +115,8 @@ package struct RunOpening {
         return try store.value(.meta, layoutKey) == nil ? .flat : .sharded
     }
 
-    static func storesHostLogs(in store: any Store) throws(StoreError) -> Bool {
-        try store.value(.meta, layoutKey) == [2]
+    static func seenLayout(in store: any Store) throws(StoreError) -> SeenLayout {
+        try store.value(.meta, layoutKey)?.first.flatMap(SeenLayout.init) ?? .rows
     }
 
     /// Stores what was missing, together with the first input of each module that begins. Call it before

@@ -11,7 +11,8 @@ package struct RunRebuild {
     package var ledger: LedgerCounts { counts.ledger }
     /// Queued URLs whose seen rows were missing or wrong.
     package private(set) var repairedSeenRows = 0
-    /// URLs that the seen set lists as queued and that have no frontier row.
+    /// URLs that the seen set lists as queued and that have no frontier row, and missing links of small hosts
+    /// and batches.
     package private(set) var lostURLs = 0
 
     private let store: any Store
@@ -49,8 +50,22 @@ package struct RunRebuild {
         let stored = (try? PartitionRows(store))?.total
         oldLedger = stored?.ledger
         counts = stored ?? StoredCounts()
-        let identified = try countFrontier(layout)
-        lostURLs = max(0, try countSeen() - identified)
+        let seenLayout = try RunOpening.seenLayout(in: store)
+        for host in try SeenCensus(store).damagedHosts {
+            try rewriteLog(of: host.key, hasSpilled: host.hasURLRows, SeenTable(store, layout, seenLayout))
+        }
+        let identified = try countFrontier(layout, SeenTable(store, layout, seenLayout))
+        let census = seenLayout == .indexed ? try SeenCensus(store) : SeenCensus()
+        counts.seenEntries = census.entries
+        counts.smallURLs = census.smallURLs
+        counts.ledger.queued += census.smallURLs
+        var waiting = 0
+        try WaitingLinks.forEach(in: store) { waiting += $0.row.links.count }
+        counts.waitingLinks = min(stored?.waitingLinks ?? waiting, waiting)
+        lostURLs = max(0, try countSeen() - identified - census.smallURLs)
+        if let stored {
+            lostURLs += max(0, stored.smallURLs - census.smallURLs) + max(0, stored.waitingLinks - waiting)
+        }
         if stored == nil { try recoverCounters() }
         let ledger = counts.ledger
         counts.ledger.discovered = ledger.done + ledger.queued + ledger.filtered + ledger.dead
@@ -62,9 +77,34 @@ package struct RunRebuild {
         try store.write(batch, durably: true)
     }
 
+    /// Replaces a log that lacks rows, and its index, with one that has the remaining entries.
+    private mutating func rewriteLog(of host: UInt64, hasSpilled: Bool, _ seen: SeenTable) throws(StoreError)
+    {
+        var logs: [HostLog] = []
+        let start = LogRow.key(host)
+        try store.scan(.seen, from: start, below: start + [0xFF], reversed: false) { key, value in
+            let kind = try? HostLogRows.decode(key).kind
+            if case .url? = kind { return true }
+            batch.delete(.seen, key)
+            // An unreadable row is dropped like a missing one.
+            var row = HostLogRows.Loaded()
+            if case .log(let number)? = kind, (try? row.add(value, number: number, host: host)) != nil {
+                logs.insert(row.log, at: number == HostLogRows.movedRow ? 0 : logs.count)
+            }
+            return true
+        }
+        seen.beginLog(of: host, hasSpilled: hasSpilled, &batch)
+        for log in logs {
+            try log.forEachURL { identity, row throws(StoreError) in
+                try seen.put(SeenTable.Key(identity, host: host), row, &batch)
+            }
+        }
+        seen.flush(&batch)
+        try writeBatch()
+    }
+
     /// Counts the queued URLs and repairs their seen rows. Returns how many have a fingerprint.
-    private mutating func countFrontier(_ layout: KeyLayout) throws(StoreError) -> Int {
-        let seen = SeenTable(store, layout, storesLogs: try RunOpening.storesHostLogs(in: store))
+    private mutating func countFrontier(_ layout: KeyLayout, _ seen: SeenTable) throws(StoreError) -> Int {
         var (queued, identified) = (0, 0)
         let start = FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)
         try FrontierTable(store, layout).scan(from: start) { key, value throws(StoreError) in
@@ -74,6 +114,8 @@ package struct RunRebuild {
             identified += 1
             let seenKey = SeenTable.Key(identity, of: row.request, host: key.host)
             let fate = SeenRow.Fate(queuedAt: key)
+            // A host with this row was expanded, so its small row is an old one that damage has brought back.
+            if !seenKey.isIdempotencyKey { _ = try seen.takeSmallHost(key.host) }
             // An unreadable row is replaced like a missing one.
             let isRight = (try? seen.lookUp(seenKey, wanted: .queued))?.row?.fate == fate
             if !isRight {
@@ -83,6 +125,7 @@ package struct RunRebuild {
                 repairedSeenRows += 1
             }
             if identified % 256 == 0 { seen.flush(&batch) }
+            try seen.trim(&batch)
             if batch.byteCount >= 1 << 20 || identified % 4_096 == 0 { try writeBatch() }
             return true
         }
@@ -97,7 +140,7 @@ package struct RunRebuild {
         var found = LedgerCounts()
         var skips: [SkipReason: Int] = [:]
         var lastLog: UInt64 = 0
-        try HostLogRows.forEachURL(in: store) { row in
+        try HostLogRows.forEachEntry(in: store) { _, _, row in
             lastLog = max(lastLog, row.parentLog, row.lastLog)
             switch row.fate {
             case .queued: found.queued += 1

@@ -1,6 +1,5 @@
 internal import Glibc
 package import MocraFastPath
-internal import Synchronization
 
 /// A persistent run, opened without an engine. It can be read during a crawl, and changed only between
 /// crawls.
@@ -104,6 +103,7 @@ package final class StoredRun: Sendable {
         var histories: [URLHistory] = []
         for module in opening.modules.moduleNames {
             var rows = try URLLookup(frontier).seenRows(of: url, module: module)
+            if rows.isEmpty { rows = try URLLookup(frontier).waitingRows(of: url, module: module) }
             // A site crawl makes only plain requests.
             if rows.isEmpty, module != SiteModule.name,
                 let row = try URLLookup(frontier).latestRow(of: url, module: module)
@@ -297,52 +297,14 @@ package final class StoredRun: Sendable {
 
     // MARK: Verifying
 
-    /// Reads the whole store in a state directory. Checks that each row decodes, and that the ledger's count
-    /// of queued URLs matches the frontier.
+    /// Reads the whole store in a state directory. See `RunVerification`.
     ///
     /// - Parameter shared: The node's store, for a caller that checks several of its runs.
     package static func verify(
         _ directory: String, in shared: SharedStoreVerification? = nil
     ) throws(StoreError) -> StoreVerification.Report {
-        let ledger = LedgerRow()
-        let verification = StoreVerification(checks: [
-            .meta: { key, value in
-                let name = unsafe key.withUnsafeBytes { unsafe Array($0) }
-                return fault { () throws(RowError) in
-                    if PartitionRows.isCountsKey(name) { ledger.add(try StoredCounts(value).ledger.queued) }
-                    if AbsentShards.isKey(name) { ledger.add(-(try AbsentShards.Entry(value).queued)) }
-                }
-            },
-            .seen: { key, value in
-                fault { () throws(RowError) in try HostLogRows.check(key: key, value: value) }
-            },
-            .frontier: { key, value in
-                do {
-                    _ = try FrontierKey(key)
-                    _ = try FrontierSegment.forEach(in: value) { _, row in
-                        _ = try FrontierRow(row)
-                        ledger.found.add(1, ordering: .relaxed)
-                        return true
-                    }
-                    return nil
-                } catch {
-                    return "\(error)"
-                }
-            },
-            .queue: { key, value in
-                guard unsafe key.withUnsafeBytes({ unsafe $0.first == TransferRow.key(0).first }) else {
-                    return nil
-                }
-                return fault { () throws(RowError) in _ = try TransferRow(value) }
-            },
-            .tasks: { _, value in fault { () throws(RowError) in _ = try StoredStepInput(value) } },
-            .hosts: { _, value in fault { () throws(RowError) in _ = try StoredHost(value) } },
-            .log: { _, value in fault { () throws(RowError) in _ = try LogRow(value) } },
-            .outbox: { _, value in fault { () throws(RowError) in _ = try OutboxRow.items(value) } },
-            .cookies: { key, value in
-                fault { () throws(RowError) in _ = try CookieRow(key: key, value: value) }
-            },
-        ])
+        let totals = RunVerification()
+        let verification = totals.rowChecks
         let run = RunDirectory(directory)
         var report: StoreVerification.Report
         if let shared, run.isShared {
@@ -352,31 +314,7 @@ package final class StoredRun: Sendable {
         } else {
             report = try verification.verify(run.storePath)
         }
-        let rows = ledger.found.load(ordering: .relaxed)
-        if report.isWhole, let queued = ledger.queued, queued != rows {
-            report.add(
-                .frontier, nil, "it holds \(HumanText.count(rows, "URL")), the ledger counts \(queued)")
-        }
+        totals.addMissingRows(to: &report)
         return report
     }
-
-    private static func fault(_ read: () throws(RowError) -> Void) -> String? {
-        do throws(RowError) {
-            try read()
-            return nil
-        } catch {
-            return "\(error)"
-        }
-    }
-}
-
-/// Sums the ledger's queued URLs during verification.
-private final class LedgerRow: Sendable {
-    private let number = Mutex<Int?>(nil)
-    /// Queued URLs in table `frontier`.
-    let found = Atomic(0)
-
-    var queued: Int? { number.withLock { $0 } }
-
-    func add(_ queued: Int) { number.withLock { $0 = ($0 ?? 0) + queued } }
 }

@@ -170,7 +170,7 @@ actor OpenShard {
         let share = RunPart(
             run: run.id, ShardMap(count: context.count, own: index, run: run.id), store: view, node: node,
             onlyDelivers: part.closes, separatesWork: run.commandVersion != nil,
-            storesHostLogs: run.commandVersion ?? 0 >= CommandVersion.hostLogs,
+            seenLayout: CommandVersion.seenLayout(at: run.commandVersion ?? 0),
             keepsRoutes: run.commandVersion ?? 0 >= CommandVersion.routes,
             sendsVotes: run.commandVersion ?? 0 >= CommandVersion.votes, linkBase: store.linkBase)
         let lost = writers.interruptions(of: run.id).last(where: \.writer.hasItemFiles)

@@ -28,8 +28,18 @@ struct AdmissionRules: Sendable {
             if let maxDepth, candidate.depth > maxDepth { return .depth }
         }
         if excludes(candidate) { return .filter }
-        if candidate.url.href.utf8.count > maxURLLength { return .trap }
-        if let domains, domains.isUsed(byHost: candidate.url.host) { return .budget }
+        return exceededLimit(of: candidate.url)
+    }
+
+    /// As `refusal`, for an ordinary link within the scope and the depth limit.
+    func refusal(ofLinkInScope url: WebURL) -> SkipReason? {
+        filter.isEmpty || filter.allows(url) ? exceededLimit(of: url) : .filter
+    }
+
+    @inline(__always)
+    private func exceededLimit(of url: WebURL) -> SkipReason? {
+        if url.href.utf8.count > maxURLLength { return .trap }
+        if let domains, domains.isUsed(byHost: url.host) { return .budget }
         return closedFor
     }
 

@@ -29,21 +29,25 @@ struct OutOfScopeHosts: Sendable, Equatable {
         counts.sorted { $0.value != $1.value ? $0.value > $1.value : $0.key < $1.key }
     }
 
-    /// Counts one URL. Returns the hosts that were dropped to make space.
+    /// Counts URLs of a host. Returns the hosts that were dropped to make space.
     @discardableResult
-    mutating func count(_ host: Substring) -> [String] {
+    mutating func count(_ host: Substring, urls: Int = 1) -> [String] {
         let dropped = counts.count < Self.hostsMax ? [] : ranked.dropFirst(Self.hostsMax / 2).map(\.key)
         for name in dropped { counts[name] = nil }
-        counts[String(host), default: 0] += 1
+        counts[String(host), default: 0] += urls
         return dropped
     }
 
     /// Counts one URL of a persistent run.
     mutating func count(_ host: Substring, _ batch: inout StoreBatch) {
         for name in count(host) { batch.delete(.meta, Self.key(name[...])) }
-        var row = RowWriter()
-        row.number(counts[String(host), default: 0])
-        batch.put(.meta, Self.key(host), row.bytes)
+        Self.put(host, counts[String(host), default: 0], &batch)
+    }
+
+    /// Stores the changes that were made in memory since an earlier copy.
+    func write(since old: OutOfScopeHosts, _ batch: inout StoreBatch) {
+        for name in old.counts.keys where counts[name] == nil { batch.delete(.meta, Self.key(name[...])) }
+        for (name, count) in counts where old.counts[name] != count { Self.put(name[...], count, &batch) }
     }
 
     /// Forgets a host that has come into scope.
@@ -58,6 +62,12 @@ struct OutOfScopeHosts: Sendable, Equatable {
     }
 
     mutating func add(_ other: OutOfScopeHosts) { counts.merge(other.counts) { $0 + $1 } }
+
+    private static func put(_ host: Substring, _ count: Int, _ batch: inout StoreBatch) {
+        var row = RowWriter()
+        row.number(count)
+        batch.put(.meta, key(host), row.bytes)
+    }
 
     private static func key(_ host: Substring) -> [UInt8] { Array("\(prefix)/\(host)".utf8) }
 }

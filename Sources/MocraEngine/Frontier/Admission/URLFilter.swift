@@ -28,6 +28,13 @@ struct URLFilter: Sendable, Equatable {
         (onlyExcludes || include.isEmpty || include.match(url)) && !exclude.match(url)
     }
 
+    /// As `allows`, for the bytes of a URL. Nil if the URL must be parsed.
+    func allows(plain url: Span<UInt8>) -> Bool? {
+        let bytes = unsafe url.withUnsafeBufferPointer { unsafe Array($0) }
+        guard let isIncluded = include.isEmpty ? true : include.match(plain: bytes) else { return nil }
+        return isIncluded ? exclude.match(plain: bytes).map(!) : false
+    }
+
     static func == (left: URLFilter, right: URLFilter) -> Bool {
         left.include.patterns.map(\.description) == right.include.patterns.map(\.description)
             && left.exclude.patterns.map(\.description) == right.exclude.patterns.map(\.description)

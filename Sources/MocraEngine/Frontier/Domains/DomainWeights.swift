@@ -4,6 +4,18 @@ import Synchronization
 
 /// What a crawl has spent on a domain, and how much the rest of the web points to it.
 struct DomainStanding: Sendable {
+    /// A set of hashed addresses.
+    struct Voters: Sendable {
+        fileprivate var words: [4 of UInt64] = [0, 0, 0, 0]
+
+        var isEmpty: Bool { words[0] | words[1] | words[2] | words[3] == 0 }
+
+        mutating func insert(_ hash: UInt64) {
+            let bit = Int(hash >> 32) % voterBits
+            words[bit / 64] |= 1 << UInt64(bit % 64)
+        }
+    }
+
     private static let voterBits: Int = 256
 
     /// A bitmap of the hashed addresses that link to it, for linear counting.
@@ -34,11 +46,16 @@ struct DomainStanding: Sendable {
     /// Returns whether the weight has grown.
     @discardableResult
     mutating func addVoter(_ hash: UInt64) -> Bool {
-        let bit = Int(hash >> 32) % Self.voterBits
-        let mask: UInt64 = 1 << UInt64(bit % 64)
-        guard voters[bit / 64] & mask == 0 else { return false }
+        var one = Voters()
+        one.insert(hash)
+        return add(one)
+    }
+
+    /// Returns whether the weight has grown.
+    mutating func add(_ others: Voters) -> Bool {
+        guard (0..<4).contains(where: { others.words[$0] & ~voters[$0] != 0 }) else { return false }
         let before = voterCount
-        voters[bit / 64] |= mask
+        for index in 0..<4 { voters[index] |= others.words[index] }
         weight += voterCount - before
         return true
     }
@@ -127,6 +144,20 @@ final class DomainWeights: Sendable {
     /// Returns whether the domain's weight has grown.
     func addVoter(_ voter: UInt64, to domain: UInt64) -> Bool {
         domains.update(domain, default: initial(domain)) { $0.addVoter(voter) }
+    }
+
+    /// Counts the votes of a batch of links, on top of a standing that was stored.
+    func add(_ voters: DomainStanding.Voters, to domain: UInt64, stored: DomainStanding? = nil)
+        -> (standing: DomainStanding, hasGrown: Bool)
+    {
+        if !voters.isEmpty, !hasOtherDomains.load(ordering: .relaxed) {
+            hasOtherDomains.store(true, ordering: .relaxed)
+        }
+        return domains.update(domain, default: initial(domain)) { standing in
+            if let stored { standing.merge(stored) }
+            let hasGrown = standing.add(voters)
+            return (standing, hasGrown)
+        }
     }
 
     func charge(_ domain: UInt64, _ cost: Int) {

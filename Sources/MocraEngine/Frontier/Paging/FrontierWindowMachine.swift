@@ -60,9 +60,8 @@ struct FrontierWindowMachine: Sendable {
     /// Hosts in the first read after a handover.
     static let resumeHosts: Int = 32
 
-    /// The most cold hosts that queue without the index, and the fewest that a scan asks it for.
+    /// The most cold hosts that queue without the index.
     private static let coldMax: Int = 256
-    private static let scanMin: Int = 64
 
     /// Refused hosts that have left memory. The caller removes them, and holds them in the store.
     var refused: [(host: UInt64, refusal: HostRefusal)] = []
@@ -83,6 +82,8 @@ struct FrontierWindowMachine: Sendable {
     private var coldCount = 0
     /// The most warm hosts.
     private let hostsMax: Int
+    /// The fewest hosts that a scan takes. A good host whose visit has ended waits for the next scan.
+    private let scanMin: Int
     private var cursor = HostCursorMachine()
     /// How many more hosts may become warm before the next `promote`.
     private var demand = Int.max
@@ -92,7 +93,8 @@ struct FrontierWindowMachine: Sendable {
     private var warmingMax: Int = FrontierWindowMachine.standbyMax
 
     /// - Parameter budget: URLs. The number of hosts follows from it.
-    init(budget: Int) {
+    init(budget: Int, laneCount: Int = 1) {
+        scanMin = max(16, 64 / laneCount)
         self.budget = budget
         shareMax = min(max(budget / 16, Self.countMin), Self.countMax)
         hostsMax = max(budget / 8, 256)
@@ -160,6 +162,16 @@ struct FrontierWindowMachine: Sendable {
         guard held.insert(key.sequence).inserted else { return false }
         windows[key.host]?.count += 1
         return true
+    }
+
+    /// Records that a host has new rows from this key on, which stay on disk. Returns the reads to start.
+    mutating func stored(from key: FrontierKey) -> [Reading] {
+        guard let index = windows.index(forKey: key.host) else {
+            cursor.leave(key.host)
+            return []
+        }
+        windows.values[index].tail = min(windows.values[index].tail ?? key, key)
+        return more(key.host)
     }
 
     /// The window of a host that had none; nil if the host has to wait.
@@ -305,7 +317,7 @@ struct FrontierWindowMachine: Sendable {
 
     /// The hosts to put back into the index, and then how many to take from it, if any.
     mutating func scan() -> (left: [HostCursorMachine.LeftHost], count: Int?) {
-        let count = min(max(demand, Self.scanMin), hostsMax / 4, Self.standbyMax)
+        let count = min(max(demand, scanMin), hostsMax / 4, Self.standbyMax)
         let (left, scans) = cursor.next(wantsHosts: coldCount < count / 2)
         return (left, scans ? count : nil)
     }

@@ -28,7 +28,8 @@ struct GrowthLimitMachine: Sendable {
     mutating func admits(members: Int, at now: LoopInstant) -> Bool {
         guard now >= growsAt else { return members < capacity }
         if now < slowUntil {
-            capacity = min(capacity + capacity / Self.slowStepDivisor, 2 * max(members, Self.membersMin))
+            let step = max(1, capacity / Self.slowStepDivisor)
+            capacity = min(capacity + step, 2 * max(members, Self.membersMin))
         } else {
             // Once the set has outgrown the pool, there is no reuse left to protect.
             let perSecond = max(poolSize / 4, members < poolSize ? 512 : 2_048)
@@ -52,6 +53,13 @@ struct GrowthLimitMachine: Sendable {
         pause(members: members, at: now)
         heldUntil = growsAt
         if now < slowUntil { slowUntil = now.advanced(byMs: Self.slowGrowthMs) }
+    }
+
+    /// Lets the set shrink to this size as visits end, and then grow slowly.
+    mutating func shrink(to members: Int, at now: LoopInstant) {
+        capacity = now < slowUntil ? min(capacity, members) : members
+        growsAt = now.advanced(byMs: Self.stepMs)
+        slowUntil = now.advanced(byMs: Self.slowGrowthMs)
     }
 
     /// A member has left because it was served late.

@@ -73,6 +73,7 @@ struct WorkingSetMachine: Sendable {
     private static let sweepMs = 5_000
     /// The same as `roundRobinHostsMax`, with weights.
     private static let unrankedHostsMax: Int = 32
+    private static let commitPages: Int = 512
     /// What a visit's handshake and robots.txt, and a page of a wasteful pattern, cost their domain.
     private static let visitCost: Int = 2
     private static let wasteCost: Int = 8
@@ -234,6 +235,15 @@ struct WorkingSetMachine: Sendable {
 
     /// Until a second after `instant`, admits hosts only in place of those that leave.
     mutating func pauseGrowth(at instant: LoopInstant) { growth.pause(members: memberCount, at: instant) }
+
+    /// Shrinks a ranked set while most of its pages wait for the store. More members would add no
+    /// speed, and take pages from better hosts. A run's lanes together keep enough pages for large commits.
+    mutating func noteCommits(waiting: Int, fetching: Int, lanes: Int, at now: @autoclosure () -> LoopInstant)
+    {
+        let floor = max(Self.unrankedHostsMax, Self.commitPages / lanes)
+        guard weights != nil, waiting >= floor, waiting > fetching else { return }
+        growth.shrink(to: max(floor, memberCount - (waiting - max(floor, fetching))), at: now())
+    }
 
     /// A sink has kept the lane from starting jobs until now.
     mutating func heldBySink(at now: LoopInstant) { growth.heldBySink(members: memberCount, at: now) }

@@ -8,8 +8,10 @@ import MocraFastPath
 ///   discovered | done | queued | filtered | dead | duplicates |
 ///   pages | requests | retries | items | bytes | bytes on the wire | six status classes |
 ///   three times: count, per name: name, count (skip reasons, kinds of error, what modules left out) |
-///   URLs that ended with a fetch | bytes received with all responses | rendered pages, if any
+///   URLs that ended with a fetch | bytes received with all responses | rendered pages |
+///   entries of the seen set | URLs of small hosts | waiting links
 /// ```
+/// The last three are left out if all are 0, and then so are the rendered pages if there is none.
 /// With several partitions, the row holds one partition's share (see `PartitionRows`). A share can be
 /// negative, which is written in two's complement.
 struct StoredCounts: Sendable, Equatable {
@@ -26,6 +28,12 @@ struct StoredCounts: Sendable, Equatable {
     var fetched = 0
     /// Bytes on the wire, including those of retried and dead-lettered fetches.
     var receivedBytes = 0
+    /// All entries of hosts' logs and small hosts, in the indexed layout. Verification compares them.
+    var seenEntries: Int = 0
+    /// The queued URLs that are in a `SmallHost`, and not in table `frontier`.
+    var smallURLs: Int = 0
+    /// The `WaitingLinks` that the ledger does not count yet.
+    var waitingLinks: Int = 0
     /// Stored in rows of its own, like the warnings in `counters`.
     var outOfScope = OutOfScopeHosts()
 
@@ -59,6 +67,9 @@ struct StoredCounts: Sendable, Equatable {
         counters = counters + other.counters
         fetched += other.fetched
         receivedBytes += other.receivedBytes
+        seenEntries += other.seenEntries
+        smallURLs += other.smallURLs
+        waitingLinks += other.waitingLinks
         outOfScope.add(other.outOfScope)
     }
 
@@ -88,7 +99,9 @@ struct StoredCounts: Sendable, Equatable {
         }
         writer.share(fetched)
         writer.number(receivedBytes)
-        if counters.rendered > 0 { writer.number(counters.rendered) }
+        let hasIndexedRows = seenEntries != 0 || smallURLs != 0 || waitingLinks != 0
+        if counters.rendered > 0 || hasIndexedRows { writer.number(counters.rendered) }
+        if hasIndexedRows { for count in [seenEntries, smallURLs, waitingLinks] { writer.share(count) } }
     }
 
     init(_ bytes: RawSpan) throws(RowError) {
@@ -122,6 +135,10 @@ struct StoredCounts: Sendable, Equatable {
         fetched = reader.isAtEnd ? ledger.done + ledger.dead : try reader.share()
         receivedBytes = reader.isAtEnd ? counters.wireBytes : try reader.count()
         counters.rendered = reader.isAtEnd ? 0 : try reader.count()
+        guard !reader.isAtEnd else { return }
+        seenEntries = try reader.share()
+        smallURLs = try reader.share()
+        waitingLinks = try reader.share()
         try reader.finish()
     }
 

@@ -33,6 +33,7 @@ package struct LostNodes {
     func bury(_ writer: StoreWriter) async throws(StoreError) {
         // The missing steps are back.
         guard !nodes.isEmpty else { return try await writer.commit { $0.delete(.meta, Self.key) } }
+        try await frontier.smallHosts.expandAll(writer)
         var next: FrontierKey? = FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)
         while let from = next {
             let end = Box<FrontierKey>()

@@ -82,7 +82,7 @@ extension DomainTally {
         if let (name, sum) = last, !sum.isEmpty { _ = visit(name, sum) }
     }
 
-    private mutating func add(_ other: DomainTally) {
+    mutating func add(_ other: DomainTally) {
         queued += other.queued
         deferred += other.deferred
         pages = max(pages, other.pages)

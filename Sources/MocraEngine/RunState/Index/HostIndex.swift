@@ -13,6 +13,8 @@ final class HostIndex {
         var hosts: [UInt64] = []
         /// Hosts whose position is out of date. The lane returns them without a visit.
         var misplaced: [UInt64] = []
+        /// Those of both kinds that must be expanded first.
+        var small: [UInt64] = []
         var hasMore: Bool = false
     }
 
@@ -90,20 +92,65 @@ final class HostIndex {
         try add(-1, to: entry)
     }
 
+    // MARK: Small hosts
+
+    /// Counts the new links of a small host. It gets a position if it has none, or has earned a better one.
+    func add(_ count: Int, to small: inout SmallHost, of domain: String, _ batch: inout StoreBatch)
+        throws(StoreError)
+    {
+        try self.count(count, of: small, domain)
+        let bucket =
+            small.standsForDomain
+            ? small.standing.map { WaitingOrder.bucket(rank: $0.rank) } ?? 0 : try domains.bucket(of: domain)
+        if small.links.count > count {
+            guard bucket < small.bucket else { return }
+            batch.delete(.meta, small.position.key(of: small.key))
+        }
+        small.bucket = bucket
+        small.ticket = order.nextTicket(in: bucket)
+        var value = RowWriter()
+        value.text(small.standsForDomain ? "" : domain)
+        batch.put(.meta, small.position.key(of: small.key), value.bytes)
+    }
+
+    /// Gives an expanded host its rows. It keeps its position, unless unfiltered requests gave it another.
+    func adopt(_ small: SmallHost, _ batch: inout StoreBatch) throws(StoreError) {
+        let entry =
+            try entry(small.key) ?? Entry(small.key, HostQueue(name: small.name, position: small.position))
+        batch.delete(.meta, small.position.key(of: small.key))
+        if entry.row.count == 0 {
+            cache.insert(entry, small.key)
+            entry.row.position = small.position
+        }
+        if let standing = small.standing {
+            domains.weights?.restore(standing, of: entry.domain[...].stableHash)
+        }
+        try count(-small.links.count, of: small, entry.domain)
+        try add(small.links.count, to: entry)
+        try promote(entry)
+    }
+
+    private func count(_ count: Int, of small: SmallHost, _ domain: String) throws(StoreError) {
+        totals.add(count, nil)
+        share.add(count, nil)
+        if !small.standsForDomain { try domains.update(domain) { $0.queued += count } }
+    }
+
     // MARK: Order
 
     /// Takes the next hosts. Each stays taken until `putBack`, or until the next process.
     func take(_ count: Int, isOwn: (UInt64) -> Bool) throws(StoreError) -> Page {
         let (due, first) = try order.take(count, from: store, isOwn: isOwn)
         var page = Page(misplaced: due, hasMore: order.hasMore)
-        for (host, bucket) in first {
+        for host in first {
+            if host.smallDomain != nil { page.small.append(host.key) }
+            var domain = host.smallDomain
+            if domain == nil, domains.weights != nil { domain = try entry(host.key)?.domain }
             // Other hosts of its domain may have been fetched since it got its position.
-            if domains.weights != nil, let entry = try entry(host),
-                try domains.bucket(of: entry.domain) > bucket + 1
-            {
-                page.misplaced.append(host)
+            if let domain, !domain.isEmpty, try domains.bucket(of: domain) > host.bucket + 1 {
+                page.misplaced.append(host.key)
             } else {
-                page.hosts.append(host)
+                page.hosts.append(host.key)
             }
         }
         return page

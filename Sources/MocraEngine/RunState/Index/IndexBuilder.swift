@@ -15,9 +15,12 @@ struct IndexBuilder: Sendable {
     /// Gives `frontier` its index. Call it before any change.
     func open(_ state: IndexState, _ weights: DomainWeights?) async throws(StoreError) {
         let isKept = state.isCurrent || state.checkpoint != nil
+        if !isKept {
+            try await writer.commit { IndexRow.deleteAll(&$0) }
+            try await frontier.smallHosts.expandAll(writer, progress)
+        }
         frontier.index = HostIndex(frontier.store, isKept ? state : IndexState(), weights)
         guard !state.isCurrent else { return }
-        if !isKept { try await writer.commit { IndexRow.deleteAll(&$0) } }
         let next = Box<IndexState.Checkpoint>()
         next.value = state.checkpoint ?? .init(queued: frontier.counts.ledger.queued - frontier.absent.queued)
         while let start = next.value {
@@ -33,6 +36,10 @@ struct IndexBuilder: Sendable {
 
     /// Moves hosts forward whose domains have got better ranks. The others move back when they are taken.
     func applyRanks() async throws(StoreError) {
+        try await frontier.smallHosts.expandAll(writer, progress) { small in
+            let standing = frontier.index?.domains.weights?[WebURL.domainKey(ofHost: small.name[...])]
+            return standing.map { WaitingOrder.bucket(rank: $0.rank) < small.bucket } ?? false
+        }
         var rest: ClosedRange<UInt64>? = 0...UInt64.max
         while let hosts = rest {
             let page = try HostQueue.stored(hosts, in: frontier.store)

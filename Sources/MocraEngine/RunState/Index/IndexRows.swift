@@ -63,7 +63,7 @@ package enum IndexRow: Unicode.Scalar {
 ///
 /// ```
 /// "~q" | host key (8 bytes): name | URLs | bucket and ticket, or `HoldReason` and rules (1 and 8 bytes)
-/// "~w" | bucket (1 byte) | ticket (8 bytes) | host key: empty
+/// "~w" | bucket (1 byte) | ticket (8 bytes) | host key: empty, or `WaitingOrder.Host.smallDomain`
 /// "~h" | first byte of the host key | rules (8 bytes) | host key: empty
 /// ```
 struct HostQueue: Sendable, Equatable {

@@ -7,6 +7,13 @@ import MocraFastPath
 /// Taking a host only advances its bucket's cursor, which is in memory. A kill therefore loses no host, and a
 /// read never passes the deleted rows before the cursor again.
 struct WaitingOrder {
+    struct Host {
+        let key: UInt64
+        let bucket: UInt8
+        /// Set for a `SmallHost`: its domain, or empty if it stands for that.
+        let smallDomain: String?
+    }
+
     static let paused: UInt8 = 96
     /// An operator may end a longer pause early.
     private static let pauseMsMax: Int = 600_000
@@ -28,9 +35,13 @@ struct WaitingOrder {
 
     /// The position behind a bucket's other hosts.
     mutating func last(in bucket: UInt8) -> HostQueue.Position {
+        .waiting(bucket: bucket, ticket: nextTicket(in: bucket))
+    }
+
+    mutating func nextTicket(in bucket: UInt8) -> UInt64 {
         ticket = max(ticket + 1, Self.nowUs)
         filled |= 1 << UInt128(bucket)
-        return .waiting(bucket: bucket, ticket: ticket)
+        return ticket
     }
 
     mutating func paused(forMs ms: Int) -> HostQueue.Position {
@@ -47,15 +58,13 @@ struct WaitingOrder {
     /// Takes the paused hosts that are due, and then the first waiting ones. Hosts that are still paused come
     /// last, and then wait in memory. All positions must have been written.
     mutating func take(_ count: Int, from store: any Store, isOwn: (UInt64) -> Bool) throws(StoreError)
-        -> (due: [UInt64], first: [(host: UInt64, bucket: UInt8)])
+        -> (due: [UInt64], first: [Host])
     {
-        let due = try take(count, of: Self.paused, through: Self.nowUs, store, isOwn)
-        var first: [(host: UInt64, bucket: UInt8)] = []
+        let due = try take(count, of: Self.paused, through: Self.nowUs, store, isOwn).map(\.key)
+        var first: [Host] = []
         while first.count < count, hasMore {
             let bucket = UInt8(filled.trailingZeroBitCount)
-            first += try take(count - first.count, of: bucket, through: .max, store, isOwn).map {
-                ($0, bucket)
-            }
+            first += try take(count - first.count, of: bucket, through: .max, store, isOwn)
         }
         return (due, first)
     }
@@ -63,22 +72,25 @@ struct WaitingOrder {
     private mutating func take(
         _ count: Int, of bucket: UInt8, through ticketMax: UInt64, _ store: any Store,
         _ isOwn: (UInt64) -> Bool
-    ) throws(StoreError) -> [UInt64] {
+    ) throws(StoreError) -> [Host] {
         guard filled >> UInt128(bucket) & 1 == 1 else { return [] }
         var cursor = cursors[bucket] ?? (0, 0)
-        var hosts: [UInt64] = []
+        var hosts: [Host] = []
         var isAtEnd = true
         let start =
             HostQueue.Position.waiting(bucket: bucket, ticket: cursor.ticket).key(of: cursor.host) + [0]
         try IndexRow.waiting.scan(store, from: start, below: IndexRow.waiting.key { $0.byte(bucket + 1) }) {
-            key, _ throws(RowError) in
+            key, value throws(RowError) in
             var reader = RowReader(key)
             _ = try reader.byte()
             let next = (ticket: try reader.sortable64(), host: try reader.sortable64())
             isAtEnd = hosts.count < count && next.ticket <= ticketMax
             guard isAtEnd else { return false }
             cursor = next
-            if isOwn(next.host) { hosts.append(next.host) }
+            guard isOwn(next.host) else { return true }
+            var small = RowReader(value)
+            hosts.append(
+                Host(key: next.host, bucket: bucket, smallDomain: value.isEmpty ? nil : try small.text()))
             return true
         }
         if bucket != Self.paused {

@@ -98,6 +98,11 @@ package struct CrawlExport {
             add(.queued(try FrontierRow(value)))
             return failure == nil
         }
+        try frontier.smallHosts.forEach { small in
+            summary.queued += small.links.count
+            for index in small.links.indices { add(.queued(try small.row(at: index))) }
+            return failure == nil
+        }
         for reason in DeferredURLs.Reason.allCases {
             try queue.scan(reason, 0...UInt64.max) { _, value throws(RowError) in
                 let row = try FrontierRow(value)
@@ -206,6 +211,10 @@ package struct CrawlExport {
     private mutating func finish() throws(StoreError) {
         for section in Array(blocks.keys) { closeBlock(section) }
         var counts = opening.counts
+        // These describe the rows of this store.
+        counts.seenEntries = 0
+        counts.smallURLs = 0
+        counts.waitingLinks = 0
         counts.ledger.done = max(0, counts.ledger.done - recorded.ledger.done)
         counts.ledger.dead = max(0, counts.ledger.dead - recorded.ledger.dead)
         counts.skips.merge(recorded.skips.mapValues(-), uniquingKeysWith: +)

@@ -80,7 +80,7 @@ struct CrawlImport: Sendable {
         switch record {
         case .settled(let host, let identity, let row):
             frontier.counts.add(settled: row.fate)
-            try frontier.seen.put(SeenTable.Key(identity, host: host), row, &batch)
+            try frontier.putSeen(SeenTable.Key(identity, host: host), row, &batch)
         case .queued(let row):
             frontier.counts.ledger.discovered += 1
             frontier.counts.ledger.queued += 1

@@ -40,6 +40,31 @@ struct FrontierRow: Sendable {
 }
 
 extension FrontierRow {
+    /// What admission needs of a row that has a fingerprint. Reading it parses no URL.
+    struct Head: Sendable {
+        let depth: Int
+        let priority: Int
+        var parentLog: UInt64
+        var identity: URLFingerprint
+
+        init(_ bytes: RawSpan) throws(RowError) {
+            var reader = RowReader(bytes)
+            guard try reader.byte() == FrontierRow.format, try reader.number() & Flags.identity != 0 else {
+                throw RowError(reason: "a link without a fingerprint", offset: 0)
+            }
+            _ = try reader.number()
+            depth = try reader.count()
+            priority = Int(try reader.signed())
+            parentLog = try reader.number()
+            _ = try reader.part(try reader.count())
+            identity = URLFingerprint(high: try reader.sortable64(), low: try reader.sortable64())
+        }
+
+        func seenRow(_ fate: SeenRow.Fate) -> SeenRow {
+            SeenRow(fate: fate, depth: depth, parentLog: parentLog)
+        }
+    }
+
     private struct Flags {
         static var identity: UInt64 { 1 }
         static var parent: UInt64 { 2 }

@@ -1,25 +1,30 @@
 import MocraFastPath
 
-/// The value of a frontier row that holds up to 32 queued URLs of one host, which one page linked to.
+/// The value of a frontier row that holds up to 32 queued URLs of one host.
 ///
 /// ```
 /// format (1 byte, 2) | template (bytes) | members, by ascending index
 ///   template: a `FrontierRow` with a fingerprint, or empty
 ///   member:   index (1 byte) | URL bytes shared with the template | rest of the URL | fingerprint (16 bytes)
+///         or: index + 64 (1 byte) | the same, without the fingerprint
 ///         or: index + 128 (1 byte) | a `FrontierRow` of its own (bytes)
 /// ```
 /// The row's key is that of index 0, and a member's sequence is the row's plus its index. A `FrontierRow`
-/// under such a key counts as a segment with that one member.
+/// under such a key counts as a segment with that one member. An omitted fingerprint is that of the URL, in
+/// the template's namespace.
 struct FrontierSegment {
     static let membersMax = 32
 
     private static let format: UInt8 = 2
     private static let ownRow: UInt8 = 128
+    private static let derived: UInt8 = 64
 
     /// The format, the template and the members so far.
     private var row: RowWriter
     private let template: Range<Int>
     private let templateURL: String
+    /// Nil if all members store their fingerprints.
+    private let namespace: UInt64?
     /// Whether the template is the row of member 0.
     private var isFirst: Bool = true
     private(set) var count = 0
@@ -29,7 +34,7 @@ struct FrontierSegment {
     /// Begins with the URL of `first`, whose other fields hold for all members.
     ///
     /// - Parameter scratch: Memory to reuse between calls.
-    init(_ first: FrontierRow, _ scratch: inout RowWriter) {
+    init(_ first: FrontierRow, omitsFingerprints: Bool, _ scratch: inout RowWriter) {
         guard let identity = first.identity else { preconditionFailure("a template without a fingerprint") }
         scratch.removeAll()
         first.write(to: &scratch)
@@ -40,6 +45,7 @@ struct FrontierSegment {
             row.bytes.count - scratch.bytes.count..<row.bytes.count, first.request.url.href
         )
         let url = templateURL.utf8
+        namespace = omitsFingerprints ? identity.high ^ URLFingerprint(url.span).high : nil
         append(url.span, identity)
     }
 
@@ -54,12 +60,16 @@ struct FrontierSegment {
         let known = templateURL.utf8
         let knownBytes = known.span
         let shared = Self.sharedCount(url, knownBytes)
-        row.byte(UInt8(count))
+        var isDerived = false
+        if let namespace {
+            isDerived = Request.identity(ofGet: URLFingerprint(url), namespace: namespace) == identity
+        }
+        row.byte(UInt8(count) | (isDerived ? Self.derived : 0))
         row.number(shared)
         row.number(url.count - shared)
         unsafe row.append(url.extracting(droppingFirst: shared).bytes)
         let words: [2 of UInt64] = [identity.high.bigEndian, identity.low.bigEndian]
-        unsafe row.append(words.span.bytes)
+        if !isDerived { unsafe row.append(words.span.bytes) }
         count += 1
     }
 
@@ -81,6 +91,15 @@ struct FrontierSegment {
     func withValue(_ body: (RawSpan) -> Void) {
         let bytes = row.bytes
         unsafe body(bytes.span.bytes.extracting(count == 1 && isFirst ? template : bytes.indices))
+    }
+
+    /// Appends a member to a segment without a template, which begins if `writer` is empty.
+    static func append(_ row: RawSpan, at index: Int, to writer: inout RowWriter) {
+        if writer.bytes.isEmpty {
+            writer.byte(format)
+            writer.number(0)
+        }
+        write(index, row, to: &writer)
     }
 
     // MARK: Stored values
@@ -110,9 +129,21 @@ struct FrontierSegment {
             }
             row.removeAll()
             row.append(template.extracting(first: url.start))
-            row.number(shared + member.rest.count - 16)
+            row.number(shared + member.rest.count - (member.isDerived ? 0 : 16))
+            let start = row.bytes.count
             row.append(template.extracting(url.text).extracting(first: shared))
             row.append(value.extracting(member.rest))
+            if member.isDerived {
+                let namespace =
+                    try FrontierRow.Head(template).identity.high
+                    ^ fingerprint(of: template.extracting(url.text)).high
+                let own = unsafe row.bytes.withUnsafeBufferPointer {
+                    unsafe URLFingerprint($0.span.extracting(droppingFirst: start))
+                }
+                let identity = Request.identity(ofGet: own, namespace: namespace)
+                row.sortable(identity.high)
+                row.sortable(identity.low)
+            }
             row.append(template.extracting(droppingFirst: url.text.upperBound + 16))
             let bytes = row.bytes
             guard unsafe try visit(member.index, bytes.span.bytes) else { return false }
@@ -159,8 +190,13 @@ struct FrontierSegment {
         writer.append(row)
     }
 
+    private static func fingerprint(of url: RawSpan) -> URLFingerprint {
+        unsafe url.withUnsafeBytes { unsafe URLFingerprint($0.bindMemory(to: UInt8.self).span) }
+    }
+
     private struct Member {
         let index: Int
+        let isDerived: Bool
         /// Nil for a member with a row of its own.
         let sharedCount: Int?
         /// Where its own row is, or the rest of its URL with its fingerprint.
@@ -169,7 +205,8 @@ struct FrontierSegment {
         @_lifetime(reader: copy reader)
         init(_ reader: inout RowReader, after previous: inout Int) throws(RowError) {
             let first = try reader.byte()
-            index = Int(first & ~ownRow)
+            isDerived = first & (ownRow | derived) == derived
+            index = Int(first & ~(isDerived ? derived : ownRow))
             guard index > previous, index < membersMax else {
                 throw RowError(reason: "a segment member out of order", offset: reader.offset - 1)
             }
@@ -178,7 +215,7 @@ struct FrontierSegment {
             let count = try reader.count()
             let start = reader.offset
             _ = try reader.part(count)
-            if sharedCount != nil { _ = try reader.part(16) }
+            if sharedCount != nil, !isDerived { _ = try reader.part(16) }
             rest = start..<reader.offset
         }
     }

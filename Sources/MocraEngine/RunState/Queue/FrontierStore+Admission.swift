@@ -15,6 +15,8 @@ extension FrontierStore {
         var held: [HeldInput] = []
         /// What other partitions must apply once this is written.
         var transfers: [Transfer] = []
+        /// Links that now wait for a batch.
+        var waiting: [WaitingLinks.Stored] = []
         /// Notes from other shards, for a feature to apply in the same batch.
         var notes: [[UInt8]] = []
         /// When it was written.

@@ -42,6 +42,7 @@ extension FrontierStore {
             switch message {
             case .origins(let origins, let module): putOrigins(origins, module: module, &batch)
             case .votes(let votes): try receive(votes)
+            case .waiting(let row): total.waiting.append(outbox.put(row, &counts, &batch))
             case .note(let note): total.notes.append(note)
             case .work(let links, let steps, let parentLog, let areKeysChecked):
                 let admission = try admit(links, areKeysChecked: areKeysChecked, parentLog: parentLog, &batch)

@@ -35,7 +35,7 @@ final class FrontierStore: @unchecked Sendable {
     let identifiers = UUIDv7Generator()
     var counts: StoredCounts
     let modules: ModuleNumbers
-    private let maxDepth: Int?
+    let maxDepth: Int?
     /// Whether depth decides the order (breadth first).
     let ordersByDepth: Bool
     let layout: KeyLayout
@@ -55,7 +55,9 @@ final class FrontierStore: @unchecked Sendable {
     /// Goes into the batch that first writes the counters.
     private var merge: StoreBatch?
     private let opening: RunOpening
-    private(set) var table: FrontierTable
+    var table: FrontierTable
+    /// What the current change must tell the lane.
+    var unannounced: StoredURLs = StoredURLs()
     private var row = RowWriter(capacity: 512)
 
     /// The pages of the run's earlier starts. Any thread may read it.
@@ -90,8 +92,9 @@ final class FrontierStore: @unchecked Sendable {
         counts = StoredCounts()
         outbox = LinkOutbox(opening, sequences)
         crawlLog = CrawlLog(opening.store)
-        seen = SeenTable(opening.store, opening.layout, storesLogs: opening.storesHostLogs)
-        table = FrontierTable(opening.store, opening.layout)
+        seen = SeenTable(opening.store, opening.layout, opening.seenLayout)
+        table = FrontierTable(
+            opening.store, opening.layout, omitsFingerprints: opening.seenLayout == .indexed)
     }
 
     // MARK: Partitions
@@ -102,6 +105,7 @@ final class FrontierStore: @unchecked Sendable {
         precondition(router.count == 1 && merge == nil, "a run is split once, after `RunOpening.prepare`")
         let (whole, seenBytes) = (counts, seen.bytesMax / count)
         if count > 1 { seen.dropLogs() }
+        unannounced = StoredURLs()
         return (0..<count).map { [hosts = index] index in
             let part =
                 index == 0
@@ -138,14 +142,19 @@ final class FrontierStore: @unchecked Sendable {
         counts.ledger.duplicates += known
         var admission = Admission()
         guard !found.isEmpty || plain != nil else { return admission }
+        try seen.trim(&batch)
         defer { flush(&batch) }
         var links = found.indices.map { FoundLink(found[$0], position: $0, layout) }
         admission.transfers = try outbox.route(
             &links, areKeysChecked: areKeysChecked, parentLog: parentLog, &counts, &batch)
-        for link in links { if let key = link.seen { try seen.expect(key) } }
+        for case let key? in links.lazy.map(\.seen) where !key.isIdempotencyKey {
+            try smallHosts.expand(key.host, &batch)
+            try seen.expect(key)
+        }
         let host = plain.map { layout.hostKey(of: $0.links.template.url) } ?? 0
         var selected: ArraySlice<UInt32> = []
         if let (links, refusal) = plain {
+            try smallHosts.expand(host, &batch)
             selected = try seen.select(links, host: host, wanted: improvable(by: refusal))[...]
             counts.ledger.duplicates += links.links.count - selected.count
         }
@@ -181,6 +190,7 @@ final class FrontierStore: @unchecked Sendable {
         guard let key = link.seen else { preconditionFailure("a URL without an identity is no known one") }
         try absent.requirePresent(hostKey: key.host, in: store.path)
         defer { flush(&batch) }
+        try smallHosts.expand(link.host, &batch)
         if case .queued? = try seen.lookUp(key, wanted: .queued).row?.fate { return false }
         try admitNew(link, parentLog: 0, &batch, &admission)
         return true
@@ -208,12 +218,12 @@ final class FrontierStore: @unchecked Sendable {
     }
 
     /// The fates that a link may change. For the others, it is a duplicate.
-    private func improvable(by refusal: SkipReason?) -> SeenRow.States {
+    func improvable(by refusal: SkipReason?) -> SeenRow.States {
         refusal != nil ? [] : maxDepth == nil ? .filtered : [.filtered, .queued]
     }
 
     /// Whether a link makes a refused URL acceptable, or is a shorter way to a queued one.
-    private func improves(on known: SeenRow, depth: Int, _ refusal: SkipReason?) -> Bool {
+    func improves(on known: SeenRow, depth: Int, _ refusal: SkipReason?) -> Bool {
         switch known.fate {
         case .filtered(.depth), .filtered(.filter), .filtered(.scope): refusal == nil
         case .queued: refusal == nil && maxDepth != nil && depth < known.depth
@@ -392,7 +402,7 @@ final class FrontierStore: @unchecked Sendable {
             fate = .dead(kind)
         }
         guard let identity else { return }
-        try seen.put(
+        try putSeen(
             SeenTable.Key(identity, of: request, host: place.key.host),
             SeenRow(fate: fate, depth: depth, parentLog: place.parentLog, lastLog: log), &batch)
     }
@@ -453,6 +463,7 @@ final class FrontierStore: @unchecked Sendable {
     /// Adds what lanes counted, and writes the counters and the seen set's changes. Last in every change.
     func count(_ delta: RunCounters, _ batch: inout StoreBatch) {
         seen.flush(&batch)
+        counts.seenEntries += seen.takeEntryCount()
         index?.flush(sequence: counts.frontierSequence, &batch)
         if let merge = merge.take() { batch.append(contentsOf: merge) }
         var delta = delta
@@ -543,7 +554,13 @@ final class FrontierStore: @unchecked Sendable {
     func putSeen(_ identity: URLFingerprint, of request: Request, _ row: SeenRow, _ batch: inout StoreBatch)
         throws(StoreError)
     {
-        try seen.put(seenKey(identity, of: request), row, &batch)
+        try putSeen(seenKey(identity, of: request), row, &batch)
+    }
+
+    func putSeen(_ key: SeenTable.Key, _ row: SeenRow, _ batch: inout StoreBatch) throws(StoreError) {
+        try seen.trim(&batch)
+        if !key.isIdempotencyKey { try smallHosts.expand(key.host, &batch) }
+        try seen.put(key, row, &batch)
     }
 
     private func seenKey(_ identity: URLFingerprint, of request: Request) -> SeenTable.Key {

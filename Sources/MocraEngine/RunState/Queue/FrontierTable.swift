@@ -15,12 +15,12 @@ package struct FrontierTable {
 
         init(
             _ row: FrontierRow, like first: FrontierStore.Candidate, at key: FrontierKey,
-            _ scratch: inout RowWriter
+            omitsFingerprints: Bool, _ scratch: inout RowWriter
         ) {
             self.key = key
             self.first = first
             parentLog = row.parentLog
-            segment = FrontierSegment(row, &scratch)
+            segment = FrontierSegment(row, omitsFingerprints: omitsFingerprints, &scratch)
         }
     }
 
@@ -31,6 +31,10 @@ package struct FrontierTable {
 
     private let store: any Store
     private let layout: KeyLayout
+    private let omitsFingerprints: Bool
+    /// The segment that `append` is filling.
+    private var appendedKey: FrontierKey?
+    private var appended: RowWriter = RowWriter()
     /// By host key.
     private var open: [UInt64: Open] = [:]
     /// One of `open`, which saves a page's links their lookups.
@@ -44,7 +48,9 @@ package struct FrontierTable {
     private var scratch: RowWriter = RowWriter()
     private var generation: UInt64 = 0
 
-    package init(_ store: any Store, _ layout: KeyLayout) {
+    /// - Parameter omitsFingerprints: Needs store format 5.
+    package init(_ store: any Store, _ layout: KeyLayout, omitsFingerprints: Bool = false) {
+        self.omitsFingerprints = omitsFingerprints
         self.store = store
         self.layout = layout
     }
@@ -114,11 +120,20 @@ package struct FrontierTable {
         let sequence = layout == .sharded ? number * UInt64(FrontierSegment.membersMax) : number
         let key = FrontierKey(host: host, priority: row.priority, depth: depth, sequence: sequence)
         if layout == .sharded, let candidate, candidate.identity != nil, candidate.payload.isBare {
-            open[host] = Open(row, like: candidate, at: key, &scratch)
+            open[host] = Open(row, like: candidate, at: key, omitsFingerprints: omitsFingerprints, &scratch)
         } else {
             write(key, Self.bytes(of: row), &batch)
         }
         return key
+    }
+
+    /// Queues the bytes of a `FrontierRow` under a new key. The keys of one segment must come together, and
+    /// in order.
+    mutating func append(_ row: [UInt8], at key: FrontierKey, _ batch: inout StoreBatch) {
+        let (rowKey, index) = locate(key)
+        if rowKey != appendedKey { flush(&batch) }
+        appendedKey = rowKey
+        unsafe FrontierSegment.append(row.span.bytes, at: index, to: &appended)
     }
 
     /// The `number` of the row that a key belongs to.
@@ -126,8 +141,12 @@ package struct FrontierTable {
         layout == .sharded ? key.sequence / UInt64(FrontierSegment.membersMax) : key.sequence
     }
 
-    /// Adds the segments that `add` began to the batch.
+    /// Adds the segments that `add` and `append` began to the batch.
     mutating func flush(_ batch: inout StoreBatch) {
+        if let key = appendedKey.take() {
+            write(key, appended.bytes, &batch)
+            appended.removeAll()
+        }
         guard !open.isEmpty else { return }
         lastJoined = nil
         for closed in open.values { write(closed, &batch) }

@@ -62,15 +62,47 @@ package struct DomainReport: Sendable {
                 return top.count < Self.candidatesMax || !queue.frontier.isIndexed
             }
         }
+        // Small hosts have no place among the leaders. A domain can have two.
+        let smallMax = order == .weight ? Double(SmallHost.weightMax) : Double(2 * SmallHost.linksMax)
+        if [.weight, .queued].contains(order), top.count(where: { order.value($0) >= smallMax }) < limit {
+            for name in try smallLeaders(limit + 256, by: order).subtracting(top.map(\.domain)) {
+                top.append(try summary(of: name))
+            }
+        }
         return order.first(limit, of: top)
+    }
+
+    /// The domains of the first small hosts.
+    private func smallLeaders(_ count: Int, by order: DomainOrder) throws(StoreError) -> Set<String> {
+        var hosts: [DomainSummary] = []
+        try queue.frontier.smallHosts.forEach { small in
+            hosts.append(
+                DomainSummary(small.name, DomainTally(queued: small.links.count, standing: small.standing)))
+            if hosts.count / 4 >= count { hosts = order.first(count, of: hosts) }
+            return true
+        }
+        return Set(order.first(count, of: hosts).map { DomainBudgets.domain(ofHost: $0.domain[...]) })
     }
 
     /// Visits all domains that have had a page or have URLs, until `visit` returns false.
     package func forEach(_ visit: (DomainSummary) -> Bool) throws(StoreError) {
-        guard !queue.frontier.isIndexed else {
-            return try DomainTally.scan(nil, in: store) { visit(DomainSummary($0, $1)) }
+        guard queue.frontier.isIndexed else {
+            for (name, tally) in try countAll() where !visit(DomainSummary(name, tally)) { return }
+            return
         }
-        for (name, tally) in try countAll() where !visit(DomainSummary(name, tally)) { return }
+        var wantsMore: Result<Bool, StoreError> = .success(true)
+        try DomainTally.scan(nil, in: store) { name, tally in
+            wantsMore = Result { () throws(StoreError) in visit(try summary(of: name, tally)) }
+            return wantsMore == .success(true)
+        }
+        guard try wantsMore.get() else { return }
+        try queue.frontier.smallHosts.forEach { small in
+            let domain = DomainBudgets.domain(ofHost: small.name[...])
+            guard small.standsForDomain, try tally(of: domain) == nil else { return true }
+            // A domain with two small hosts is listed with the first.
+            if small.name != domain, try queue.frontier.smallHosts.hosts(of: domain).count > 1 { return true }
+            return visit(try summary(of: domain, DomainTally()))
+        }
     }
 
     /// Visits all domains from the highest value down, until `visit` returns false.
@@ -82,14 +114,25 @@ package struct DomainReport: Sendable {
 
     /// Without an index, it has no counts of URLs.
     func summary(of domain: String) throws(StoreError) -> DomainSummary {
-        var tally = DomainTally()
-        if queue.frontier.isIndexed {
-            try DomainTally.scan(domain, in: store) { _, sum in
-                tally = sum
-                return false
-            }
-        } else if let row = try StoredDomain(domain, in: store) {
-            tally = DomainTally(pages: row.pages, standing: row.standing)
+        if queue.frontier.isIndexed { return try summary(of: domain, try tally(of: domain) ?? DomainTally()) }
+        let row = try StoredDomain(domain, in: store)
+        return DomainSummary(domain, DomainTally(pages: row?.pages ?? 0, standing: row?.standing))
+    }
+
+    private func tally(of domain: String) throws(StoreError) -> DomainTally? {
+        var tally: DomainTally?
+        try DomainTally.scan(domain, in: store) { _, sum in
+            tally = sum
+            return false
+        }
+        return tally
+    }
+
+    /// Adds the small hosts that the domain's tally leaves out.
+    private func summary(of domain: String, _ stored: DomainTally) throws(StoreError) -> DomainSummary {
+        var tally = stored
+        for small in try queue.frontier.smallHosts.hosts(of: domain) {
+            tally.add(DomainTally(queued: small.links.count, standing: small.standing))
         }
         return DomainSummary(domain, tally)
     }
@@ -134,6 +177,11 @@ package struct DomainReport: Sendable {
                 }
                 return true
             }
+        }
+        try queue.frontier.smallHosts.forEach { small in
+            tallies[DomainBudgets.domain(ofHost: small.name[...]), default: DomainTally()].queued +=
+                small.links.count
+            return true
         }
         return tallies
     }

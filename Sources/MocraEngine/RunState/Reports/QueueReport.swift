@@ -48,10 +48,36 @@ package struct QueueReport: Sendable {
             for reason in DeferredURLs.Reason.allCases {
                 found += try urls(query, reason, hosts, as: reason.skip)
             }
-        } else if !frontier.isIndexed {
-            found = try urls(query, nil, hosts, as: nil)
+        } else {
+            if !frontier.isIndexed { found = try urls(query, nil, hosts, as: nil) }
+            // A full page has no room for later hosts.
+            var next = QueueQuery()
+            if found.count >= query.limit, let last = found.last { _ = next.resume(after: last.position) }
+            found += try urlsOfSmallHosts(query, hosts.lowerBound...(next.after?.host ?? hosts.upperBound))
         }
         return Array(found.sorted { $0.position < $1.position }.prefix(query.limit))
+    }
+
+    private func urlsOfSmallHosts(_ query: QueueQuery, _ hosts: ClosedRange<UInt64>) throws(StoreError)
+        -> [WaitingURL]
+    {
+        var found: [WaitingURL] = []
+        try frontier.smallHosts.forEach(((query.after?.host ?? 0)...UInt64.max).clamped(to: hosts)) { small in
+            guard query.covers(small.name[...]) else { return true }
+            for index in small.links.indices {
+                let key = small.frontierKey(at: index)
+                if let after = query.after, key <= after { continue }
+                found.append(Self.url(try small.row(at: index), at: key, as: nil))
+            }
+            return found.count < query.limit
+        }
+        return found
+    }
+
+    private static func url(_ row: FrontierRow, at key: FrontierKey, as reason: SkipReason?) -> WaitingURL {
+        WaitingURL(
+            url: row.request.url.withoutCredentials.href, depth: row.depth, priority: row.priority,
+            reason: reason?.rawValue, position: text(of: key))
     }
 
     /// Reads the queue of only the held hosts, or only the others.
@@ -87,10 +113,7 @@ package struct QueueReport: Sendable {
                 otherHost = key.host
                 return true
             }
-            found.append(
-                WaitingURL(
-                    url: row.request.url.withoutCredentials.href, depth: row.depth, priority: row.priority,
-                    reason: reason?.rawValue, position: Self.text(of: key)))
+            found.append(Self.url(row, at: key, as: reason))
             return found.count < query.limit
         }
         return found

@@ -20,6 +20,26 @@ struct URLLookup {
         return rows
     }
 
+    /// As `seenRows`, for a URL that they lacked: what a link that waits for a batch will become.
+    func waitingRows(of url: WebURL, module: String) throws(StoreError) -> [(step: String?, row: SeenRow)] {
+        guard frontier.counts.waitingLinks > 0 else { return [] }
+        let host = frontier.layout.hostKey(of: url)
+        var found: SeenRow?
+        try WaitingLinks.forEach(in: frontier.store) { stored throws(RowError) in
+            let row = stored.row
+            for link in row.links where link.host == host && row.head.depth < found?.depth ?? .max {
+                guard row.url(of: link) == url,
+                    frontier.modules.names(try row.row(of: link).node)?.module == module
+                else { continue }
+                found = row.head.seenRow(
+                    link.refusal.map { .filtered($0) } ?? .queued(order: 0, keyDepth: 0, sequence: 0))
+            }
+        }
+        if let found { return [(nil, found)] }
+        // A running crawl may have admitted it meanwhile.
+        return try seenRows(of: url, module: module)
+    }
+
     /// The identity under which a request of this step is known.
     func identity(of request: Request, module: String, step: String) throws(StoreError) -> URLFingerprint {
         let own = request.identity(namespace: CompiledModule.namespace(of: module, step: step))

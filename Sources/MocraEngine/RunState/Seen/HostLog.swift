@@ -86,7 +86,9 @@ struct HostLog {
     }
 
     /// Visits the current entry of each URL that was recorded at or after `offset`, except copies.
-    func forEachURL(from offset: Int = 0, _ visit: (URLFingerprint, SeenRow) -> Void) {
+    func forEachURL<Failure>(from offset: Int = 0, _ visit: (URLFingerprint, SeenRow) throws(Failure) -> Void)
+        throws(Failure)
+    {
         var group = offset
         while group < bytes.count {
             for member in 0..<(isCopy(group) ? 0 : memberCount(group)) {
@@ -94,10 +96,37 @@ struct HostLog {
                 guard let entry = find(identity), (entry.group, entry.member) == (group, member) else {
                     continue
                 }
-                visit(identity, row(of: entry))
+                try visit(identity, row(of: entry))
             }
             group = end(of: group)
         }
+    }
+
+    /// Visits every entry of the groups in a range of bytes, except copies.
+    func forEachFingerprint(in range: Range<Int>, _ visit: (URLFingerprint) -> Void) {
+        var group = range.lowerBound
+        while group < range.upperBound {
+            for member in 0..<(isCopy(group) ? 0 : memberCount(group)) { visit(fingerprint(group, member)) }
+            group = end(of: group)
+        }
+    }
+
+    /// Searches stored groups without indexing them.
+    static func lastRow(of identity: URLFingerprint, in groups: [UInt8]) throws(RowError) -> SeenRow? {
+        var log = HostLog()
+        log.bytes = groups
+        var found: SeenRow?
+        var group = 0
+        while group < groups.count {
+            try log.check(group, from: 0)
+            for member in 0..<log.memberCount(group) {
+                let other = log.fingerprint(group, member)
+                guard other.low == identity.low, other.high == identity.high else { continue }
+                found = try log.row(ofGroup: group).advanced(by: member)
+            }
+            group = log.end(of: group)
+        }
+        return found
     }
 
     // MARK: Writing
@@ -122,15 +151,18 @@ struct HostLog {
         open = nil
     }
 
-    /// Appends the groups from `offset` on to `writer`, except copies. They take no more members.
-    mutating func closeGroups(from offset: Int, writingTo writer: inout RowWriter) {
+    /// Appends the groups that begin in a range of bytes to `writer`, except copies, and returns their end.
+    /// They take no more members.
+    @discardableResult
+    mutating func closeGroups(in range: Range<Int>, writingTo writer: inout RowWriter) -> Int {
         open = nil
-        var group = offset
-        while group < bytes.count {
+        var group = range.lowerBound
+        while group < min(range.upperBound, bytes.count) {
             let end = end(of: group)
             if !isCopy(group) { unsafe writer.append(bytes.span.bytes.extracting(group..<end)) }
             group = end
         }
+        return group
     }
 
     /// Appends groups that `closeGroups` wrote.
@@ -145,9 +177,7 @@ struct HostLog {
         unsafe groups.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
         var group = start
         while group < bytes.count {
-            guard group + 2 < bytes.count, 1...Self.membersMax ~= Int(bytes[group + 1]),
-                end(of: group) <= bytes.count
-            else { throw RowError(reason: "a malformed group of URLs", offset: group - start) }
+            try check(group, from: start)
             _ = try row(ofGroup: group)
             for member in 0..<memberCount(group) { index(fingerprint(group, member), group, member) }
             group = end(of: group)
@@ -184,6 +214,12 @@ struct HostLog {
     }
 
     // MARK: Groups
+
+    private func check(_ group: Int, from start: Int) throws(RowError) {
+        guard group + 2 < bytes.count, 1...Self.membersMax ~= Int(bytes[group + 1]),
+            end(of: group) <= bytes.count
+        else { throw RowError(reason: "a malformed group of URLs", offset: group - start) }
+    }
 
     private func isCopy(_ group: Int) -> Bool { bytes[group + 1] & Self.copyFlag != 0 }
 

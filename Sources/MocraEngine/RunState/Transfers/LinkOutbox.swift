@@ -84,6 +84,35 @@ final class LinkOutbox {
         return outgoing.compactMap { send(.links($1), to: $0, parentLog: parentLog, &counts, &batch) }
     }
 
+    /// Commits a page's links that may wait. Returns the row unless it is for another shard.
+    func send(
+        _ draft: WaitingLinks.Draft, parentLog: UInt64, _ counts: inout StoredCounts,
+        _ batch: inout StoreBatch
+    ) -> WaitingLinks.Stored? {
+        if let shard = draft.shard {
+            let row = draft.value(parentLog: remoteLog(parentLog))
+            put(
+                ShardMessage.value(transfer: row, areKeysChecked: false), count: draft.count, to: shard,
+                &counts, &batch)
+            return nil
+        }
+        let value = draft.value(parentLog: parentLog)
+        guard let row = unsafe try? WaitingLinks(value.span.bytes) else {
+            preconditionFailure("a draft of waiting links does not decode")
+        }
+        return put(row, &counts, &batch)
+    }
+
+    /// Commits links that wait for the partitions of this process.
+    func put(_ row: WaitingLinks, _ counts: inout StoredCounts, _ batch: inout StoreBatch)
+        -> WaitingLinks.Stored
+    {
+        let sequence = sequences.nextFrontier(&counts)
+        batch.put(.queue, TransferRow.key(sequence), row.value)
+        counts.waitingLinks += row.links.count
+        return (sequence, row)
+    }
+
     /// Sends step inputs to partition 0 of the run's home shard. Nil, sending nothing, if that is this one.
     func route(
         _ steps: StepInputs, parentLog: UInt64, _ counts: inout StoredCounts, _ batch: inout StoreBatch
@@ -175,10 +204,7 @@ final class LinkOutbox {
                 Transfer(receiver: $0, sequence: sequence, parentLog: parentLog, content: content)
             }
         case .shard(let shard, let areKeysChecked):
-            var log = parentLog
-            if 1..<ShardMessage.remoteLogMin ~= log, let own = remote?.map.own {
-                log += UInt64(own + 1) * ShardMessage.remoteLogMin
-            }
+            let log = remoteLog(parentLog)
             var pieces = [content]
             while let piece = pieces.popLast() {
                 let row = piece.count > Self.linksPerRowMax ? nil : row(of: piece, parentLog: log)
@@ -191,6 +217,12 @@ final class LinkOutbox {
             }
             return nil
         }
+    }
+
+    /// A log row as other shards name it.
+    private func remoteLog(_ log: UInt64) -> UInt64 {
+        guard 1..<ShardMessage.remoteLogMin ~= log, let own = remote?.map.own else { return log }
+        return log + UInt64(own + 1) * ShardMessage.remoteLogMin
     }
 
     private func row(of content: Transfer.Content, parentLog: UInt64) -> [UInt8] {

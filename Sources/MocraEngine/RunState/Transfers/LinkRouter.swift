@@ -29,6 +29,10 @@ struct LinkRouter: Sendable {
     /// Whether every URL is local.
     var ownsEverything: Bool { count == 1 && absent.isEmpty }
 
+    func owns(_ host: UInt64) -> Bool {
+        layout.lane(ofHostKey: host, count: count) == partition && !absent.contains(hostKey: host)
+    }
+
     func assigned(to partition: Int, of count: Int) -> LinkRouter {
         var router = self
         (router.partition, router.count) = (partition, count)

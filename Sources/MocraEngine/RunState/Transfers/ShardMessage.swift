@@ -13,6 +13,7 @@ enum ShardMessage: Sendable {
     case work(links: [FrontierStore.Found], steps: StepInputs, parentLog: UInt64, areKeysChecked: Bool)
     /// Origins of seed URLs, which receive a module's credentials.
     case origins([String], module: Int)
+    case waiting(WaitingLinks)
     case note([UInt8])
     case votes([Vote])
 
@@ -48,7 +49,12 @@ enum ShardMessage: Sendable {
         var reader = unsafe RowReader(value.span.bytes)
         switch try reader.byte() {
         case 1, 3:
-            let transfer = try TransferRow(try reader.part(value.count - 1))
+            let bytes = try reader.part(value.count - 1)
+            if let row = try WaitingLinks(bytes) {
+                self = .waiting(row)
+                return
+            }
+            let transfer = try TransferRow(bytes)
             let links = try transfer.links.map { row, refusal throws(RowError) in
                 (try frontier.link(row), refusal)
             }

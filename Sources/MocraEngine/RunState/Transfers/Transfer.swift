@@ -60,6 +60,7 @@ struct Transfer: Sendable {
 ///   4, follower: a `StoredStepInput` (bytes)
 ///   5, held:     a `HeldInput` (bytes)
 /// ```
+/// A row whose first entry has kind 6 is `WaitingLinks`.
 struct TransferRow {
     private enum Kind: UInt8 {
         case link = 1
@@ -146,6 +147,10 @@ struct TransferRow {
     init(_ bytes: RawSpan) throws(RowError) {
         var reader = RowReader(bytes)
         parentLog = try reader.number()
+        if let waiting = try WaitingLinks(bytes) {
+            for link in waiting.links { links.append((try waiting.row(of: link), link.refusal)) }
+            return
+        }
         while !reader.isAtEnd {
             switch Kind(rawValue: try reader.byte()) {
             case .link:
@@ -184,10 +189,10 @@ struct TransferRow {
             laps: try reader.count(), lineage: Lineage(value: try reader.sortable64()))
     }
 
-    private static func refusal(_ reader: inout RowReader) throws(RowError) -> SkipReason? {
+    static func refusal(_ reader: inout RowReader) throws(RowError) -> SkipReason? {
         let name = try reader.text()
-        let reason = SkipReason(rawValue: name)
-        guard name.isEmpty || reason != nil else {
+        guard !name.isEmpty else { return nil }
+        guard let reason = SkipReason(rawValue: name) else {
             throw RowError(reason: "an unknown reason", offset: reader.offset)
         }
         return reason

@@ -10,6 +10,7 @@ struct TransferRecovery {
 
     /// Call it before the run is partitioned. Links for a shard that is still absent are parked again.
     func run(_ writer: StoreWriter) async throws(StoreError) {
+        try await admitWaitingLinks(writer)
         let end = TransferRow.key(frontier.sequences.lastFrontier + 1)
         var start = TransferRow.key(0)
         while true {
@@ -25,6 +26,27 @@ struct TransferRecovery {
         }
     }
 
+    private func admitWaitingLinks(_ writer: StoreWriter) async throws(StoreError) {
+        var rows: [WaitingLinks.Stored] = []
+        try WaitingLinks.forEach(in: frontier.store) { rows.append($0) }
+        guard !rows.isEmpty else { return }
+        let admission = LinkAdmission(rows, frontier, isReplay: true)
+        while !admission.isDone {
+            try await writer.commit { batch throws(StoreError) in
+                _ = try admission.admit(4 * LinkAdmission.sliceLinks, &batch)
+                batch.delete(.meta, LostNodes.key)
+            }
+        }
+        // The rows may have links for an absent shard.
+        guard frontier.absent.isEmpty else { return }
+        try await writer.commit { [frontier, rows] batch in
+            for (sequence, _) in rows { batch.delete(.queue, TransferRow.key(sequence)) }
+            let rest = exchange(&frontier.counts.waitingLinks, with: 0)
+            frontier.counts.ledger.duplicates += max(0, rest)
+            frontier.count(RunCounters(), &batch)
+        }
+    }
+
     private func read(from start: [UInt8], below end: [UInt8]) throws(StoreError)
         -> [(key: [UInt8], row: TransferRow)]
     {
@@ -32,6 +54,7 @@ struct TransferRecovery {
         try frontier.store.scan(.queue, from: start, below: end, reversed: false) {
             key, value throws(StoreError) in
             do throws(RowError) {
+                guard try WaitingLinks(value) == nil else { return true }
                 rows.append((unsafe key.withUnsafeBytes { unsafe Array($0) }, try TransferRow(value)))
             } catch {
                 throw .corrupt(path: frontier.store.path, reason: "a link in transit: \(error)")

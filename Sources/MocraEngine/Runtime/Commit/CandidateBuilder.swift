@@ -11,6 +11,21 @@ extension FrontierMachine: SeenFilter {}
 /// Turns a module's requests and links into frontier candidates: canonical, with step, scope and priority,
 /// and without known duplicates.
 final class CandidateBuilder: Sendable {
+    /// Plain links that the URL patterns treat alike.
+    private struct PlainGroup {
+        var links: [PlainLinks.Link] = []
+        /// The index of the first among the page's links.
+        var first: Int = 0
+
+        mutating func append(_ link: PlainLinks.Link, at index: Int, of count: Int) {
+            if links.isEmpty {
+                links.reserveCapacity(count - index)
+                first = index
+            }
+            links.append(link)
+        }
+    }
+
     private let modules: [CompiledModule]
     private let rules: URLRules
     private let politeness: RunPoliteness
@@ -19,6 +34,7 @@ final class CandidateBuilder: Sendable {
     private let defaultPriority: (@Sendable (PendingRequest) -> Int)?
     /// The longest URL that stays bytes in `PlainLinks`; 0 if none does.
     private let plainLengthMax: Int
+    private let filter: URLFilter?
 
     /// - Parameter filteredLane: The lane whose hosts the seen filter knows. Nil if it knows all hosts, as
     ///   that of a store does. The store then deduplicates a page's plain links itself.
@@ -29,28 +45,28 @@ final class CandidateBuilder: Sendable {
         self.filteredLane = filteredLane
         laneCount = context.limits.laneCount
         defaultPriority = context.defaultPriority.callback
-        // URL patterns and priorities need a parsed URL.
         let limits = context.limits.frontier
-        plainLengthMax =
-            filteredLane == nil && limits.filter.isEmpty && defaultPriority == nil ? limits.maxURLLength : 0
+        filter = limits.filter.isEmpty ? nil : limits.filter
+        // Priorities need a parsed URL.
+        plainLengthMax = filteredLane == nil && defaultPriority == nil ? limits.maxURLLength : 0
     }
 
     /// The candidates for a page's requests and links.
     func candidates(
         of output: NodeOutput, from page: RequestEntry<PendingRequest>, _ lineages: RequestLineages,
-        seen: inout some SeenFilter
+        outside: OutsideLinks? = nil, seen: inout some SeenFilter
     ) -> FoundRequests {
         let source = RequestSource(page)
-        var result = candidates(output.listedRequests, from: source, lineages, seen: &seen)
+        var result = candidates(output.listedRequests, from: source, lineages, outside: outside, seen: &seen)
         if let links = output.links { add(links, from: source, to: &result, &seen) }
         return result
     }
 
     func candidates(
         _ requests: [Request], from source: RequestSource, _ lineages: RequestLineages?,
-        seen: inout some SeenFilter
+        outside: OutsideLinks? = nil, seen: inout some SeenFilter
     ) -> FoundRequests {
-        var result = FoundRequests()
+        var result = FoundRequests(outside: outside)
         var lineages = lineages
         let nodeIndices = modules[source.module].nodeIndices
         for (index, request) in requests.enumerated() {
@@ -92,12 +108,13 @@ final class CandidateBuilder: Sendable {
         let namespace = rules.ownership.namespace(module: source.module, node: source.node)
         let isBaseFiltered = isFiltered(links.base)
         let isBaseInScope = isInScope(links.base, module: source.module)
-        let lengthMax = links.base.host == source.parent?.host ? plainLengthMax : 0
+        let areAlike = filter == nil || modules[source.module].hasOrdinaryLinks(step: source.node)
+        let lengthMax = areAlike && links.base.host == source.parent?.host ? plainLengthMax : 0
         let seeds = modules[source.module].scope.seedIndex
         let keepsPlain = rules.canonicalization == .default && rules.mirrors?.original(of: links.base) == nil
         let (urls, ends) = keepsPlain ? links.plainURLs() : ([], [])
-        var plain: [PlainLinks.Link] = []
-        var first: Int?
+        var allowed = PlainGroup()
+        var excluded = PlainGroup()
         var end: UInt32 = 0
         for index in links.indices {
             if !ends.isEmpty, links.isRepeat(at: index) {
@@ -112,27 +129,46 @@ final class CandidateBuilder: Sendable {
             let start = exchange(&end, with: ends[index])
             let url = urls.span.extracting(Int(start)..<Int(end))
             let identity = Request.identity(ofGet: URLFingerprint(url), namespace: namespace)
-            if url.count <= lengthMax, seeds?.contains(href: url) != true {
-                if first == nil { plain.reserveCapacity(links.count - index) }
-                first = first ?? index
-                plain.append(.init(identity: identity, start: start, end: end, position: result.found.count))
+            let link = PlainLinks.Link(
+                identity: identity, start: start, end: end, position: result.found.count)
+            let staysBytes = url.count <= lengthMax && seeds?.contains(href: url) != true
+            if staysBytes, filter == nil {
+                allowed.append(link, at: index, of: links.count)
             } else if isBaseFiltered, seen.isKnown(identity, depth: source.depth) {
+                // This is cheaper than a search for the patterns.
                 result.known += 1
+            } else if staysBytes, let isAllowed = filter?.allows(plain: url) {
+                if isAllowed {
+                    allowed.append(link, at: index, of: links.count)
+                } else {
+                    excluded.append(link, at: index, of: links.count)
+                }
             } else {
                 let pending = pending(Request(links.target(at: index)), node: source.node, from: source)
                 result.found.append(candidate(pending, identity, depth: source.depth, isBaseInScope))
             }
         }
-        guard let first else { return }
-        let pending = pending(Request(links.target(at: first)), node: source.node, from: source)
-        let template = candidate(pending, plain[0].identity, depth: source.depth, isBaseInScope)
-        result.plain = PlainLinks(template: template, urls: urls, links: plain)
+        func plainLinks(_ group: PlainGroup) -> PlainLinks? {
+            guard let identity = group.links.first?.identity else { return nil }
+            let pending = pending(Request(links.target(at: group.first)), node: source.node, from: source)
+            let template = candidate(pending, identity, depth: source.depth, isBaseInScope)
+            return PlainLinks(template: template, urls: urls, links: group.links)
+        }
+        result.plain = plainLinks(allowed)
+        result.excluded = plainLinks(excluded)
     }
 
     private func add(
         _ pending: PendingRequest, depth: Int, to result: inout FoundRequests, _ seen: inout some SeenFilter
     ) {
         let (identity, url) = (identity(of: pending), pending.request.url)
+        if let outside = result.outside, let identity, !isStreamedSeed(pending) {
+            let outcome = outside.add(pending, identity, depth: depth, &seen) {
+                isInScope(url, module: pending.moduleIndex)
+            }
+            if outcome == .isDuplicate { result.known += 1 }
+            guard outcome == .isAdmittedNow else { return }
+        }
         if politeness.weights != nil, url.host != pending.parent?.host { result.outbound.append(url) }
         if let identity, isFiltered(url), seen.isKnown(identity, depth: depth) {
             result.known += 1

@@ -151,6 +151,7 @@ enum FrontierUpdate: Sendable {
 enum StoreDelivery: Sendable {
     /// URLs that were committed as new, or with a smaller depth.
     case queued([QueuedURL])
+    indirect case stored(StoredURLs)
     /// What another partition made of a page's transfer. It counts as one piece of outstanding work.
     indirect case transferred(FrontierStore.Admission)
     /// The response to the lane's query.

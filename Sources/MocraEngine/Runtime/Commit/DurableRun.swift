@@ -15,10 +15,9 @@ final class DurableRun: Sendable {
     /// Nil for a store that is not on disk.
     let intake: DiskIntake?
     let suspensions = SuspensionMeter()
-    private let partitions: StorePartitions
+    let sieve: LinkSieve
+    let partitions: StorePartitions
     private let coordinator: RunCoordinator
-    /// The lanes' mailboxes, by lane.
-    private let lanes = Mutex<[@Sendable (StoreDelivery) -> Void]>([])
     private let transit: Atomic<Int> = Atomic(0)
     private let isRetrying: Atomic<Bool> = Atomic(false)
     /// Releases outbox rows to the sinks in sequence. Partitions commit in any order, and a sink's position
@@ -34,6 +33,7 @@ final class DurableRun: Sendable {
     /// - Parameter partitions: One for each lane.
     init(_ partitions: [StorePartition], outbox: Outbox, intake: DiskIntake?, coordinator: RunCoordinator) {
         self.partitions = StorePartitions(partitions, coordinator: coordinator)
+        sieve = LinkSieve(self.partitions, coordinator)
         self.outbox = outbox
         self.intake = intake
         self.coordinator = coordinator
@@ -45,7 +45,7 @@ final class DurableRun: Sendable {
     /// Sets the lanes' mailboxes, before the first change. Pass an empty array at the end, to break the
     /// reference cycle with the lanes.
     func connect(_ lanes: [@Sendable (StoreDelivery) -> Void]) {
-        self.lanes.withLock { $0 = lanes }
+        partitions.lanes.withLock { $0 = lanes }
         // A run that is cancelled at its start has not opened its partitions, so calls may still be waiting.
         if lanes.isEmpty { partitions.open() }
     }
@@ -59,10 +59,12 @@ final class DurableRun: Sendable {
     /// Runs a lane's query after the changes that were submitted to its partition before.
     func read(_ query: FrontierReader.Query, for lane: Int) {
         partitions.read(lane) { [self] frontier in
-            let lanes = lanes.withLock { $0 }
+            let lanes = partitions.lanes.withLock { $0 }
             guard lane < lanes.count else { return }
             do throws(StoreError) {
-                lanes[lane](.result(try FrontierReader(frontier).run(query, lane: lane, of: lanes.count)))
+                let result = try FrontierReader(frontier).run(query, lane: lane, of: lanes.count)
+                HostChanges(durable: self, lane: lane).expand(result.page?.small ?? [])
+                lanes[lane](.result(result))
             } catch {
                 coordinator.end(.failed(.store(error)))
             }
@@ -73,17 +75,14 @@ final class DurableRun: Sendable {
     /// and reads in order. New URLs become outstanding before their parent page stops being so.
     private func deliver(_ admission: FrontierStore.Admission) {
         if !admission.held.isEmpty { suspensions.began(admission.held) }
+        if !admission.waiting.isEmpty { sieve.add(admission.waiting) }
         guard let first = admission.queued.first else { return }
         coordinator.addOutstanding(admission.newCount)
-        let lanes = lanes.withLock { $0 }
+        let lanes = partitions.lanes.withLock { $0 }
         guard !lanes.isEmpty else { return }
         let lane = frontier.layout.lane(ofHostKey: first.key.host, count: lanes.count)
         let index = partitions.all[lane].frontier.index
         lanes[lane](.queued(index?.withoutHeld(admission.queued) ?? admission.queued))
-    }
-
-    func send(_ delivery: StoreDelivery, to lane: Int) {
-        lanes.withLock { $0.dropFirst(lane).first }?(delivery)
     }
 
     // MARK: Changes
@@ -131,7 +130,7 @@ final class DurableRun: Sendable {
         } completion: { [self] result in
             transit.subtract(count, ordering: .relaxed)
             if waits { end.tell(result.failure) }
-            switch (result, lanes.withLock { $0.dropFirst(owner).first }) {
+            switch (result, partitions.lanes.withLock { $0.dropFirst(owner).first }) {
             case (.failure(let error), _): coordinator.end(.failed(.store(error)))
             case (.success(let sum), let lane?) where !sum.started.isEmpty || !sum.refusedStarts.isEmpty:
                 lane(.transferred(sum))

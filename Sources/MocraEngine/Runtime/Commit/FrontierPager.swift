@@ -37,7 +37,8 @@ struct FrontierPager {
         exclusions =
             limits.filter.isEmpty || context.politeness.restartedAt == nil
             ? nil : (CandidateBuilder(context, filtersOnlyLane: nil), AdmissionRules(limits, domains: nil))
-        windows = FrontierWindowMachine(budget: context.limits.bufferedURLsMax)
+        windows = FrontierWindowMachine(
+            budget: context.limits.bufferedURLsMax, laneCount: context.limits.laneCount)
     }
 
     // MARK: Events from the store
@@ -91,6 +92,11 @@ struct FrontierPager {
             windows.scanned(page.hosts, misplaced: page.misplaced, hasMore: page.hasMore)
         }
         isQuerying = false
+    }
+
+    mutating func stored(_ urls: StoredURLs, _ frontier: inout LaneFrontier) {
+        if urls.hasSmallHosts { windows.resume([]) }
+        read(urls.firstKeys.flatMap { windows.stored(from: $0) }, &frontier)
     }
 
     mutating func held(_ hosts: [UInt64]) { holding.subtract(hosts) }

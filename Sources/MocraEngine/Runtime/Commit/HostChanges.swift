@@ -39,6 +39,16 @@ struct HostChanges: Sendable {
     let durable: DurableRun
     let lane: Int
 
+    /// Expands small hosts, before the lane's next read.
+    func expand(_ hosts: [UInt64]) {
+        guard !hosts.isEmpty else { return }
+        durable.submit(to: lane) { frontier, batch throws(StoreError) in
+            for host in hosts { try frontier.smallHosts.expand(host, &batch) }
+            frontier.count(RunCounters(), &batch)
+            try frontier.seen.trim(&batch)
+        }
+    }
+
     func putBack(_ hosts: [HostCursorMachine.LeftHost]) {
         durable.submit(to: lane) { frontier, batch throws(StoreError) in
             for host in hosts { try frontier.index?.putBack(host) }
@@ -54,7 +64,7 @@ struct HostChanges: Sendable {
             }
             frontier.index?.flush(sequence: 0, &batch)
         } then: {
-            durable.send(.held(hosts.map(\.host)), to: lane)
+            durable.partitions.send(.held(hosts.map(\.host)), to: lane)
         }
     }
 
@@ -79,7 +89,9 @@ struct HostChanges: Sendable {
                 frontier.index?.flush(sequence: 0, &batch)
                 return FrontierStore.Admission()
             } afterFirst: {
-                if let hosts = released.value, !hosts.isEmpty { durable.send(.released(hosts), to: lane) }
+                if let hosts = released.value, !hosts.isEmpty {
+                    durable.partitions.send(.released(hosts), to: lane)
+                }
             }
         }
     }

@@ -31,6 +31,9 @@ final class PageCommit: @unchecked Sendable {
     var participant: (any CommitParticipant)?
     var found: [FrontierStore.Found] = []
     var plain: FrontierStore.FoundLinks?
+    /// The plain links that the URL patterns rule out.
+    var excluded: FrontierStore.FoundLinks?
+    var outside: [WaitingLinks.Draft] = []
     var votes: [Vote] = []
     /// The duplicates that the lane has dropped.
     var known: Int = 0
@@ -66,6 +69,10 @@ final class PageCommit: @unchecked Sendable {
         let own = try participant?.join(self, frontier, &batch)
         let log = try settle(in: frontier, &batch)
         admission = try frontier.admit(found, plain: plain, known: known, parentLog: log, &batch)
+        if let excluded { _ = try frontier.admit([], plain: excluded, parentLog: log, &batch) }
+        admission.waiting = outside.compactMap {
+            frontier.outbox.send($0, parentLog: log, &frontier.counts, &batch)
+        }
         try frontier.credit(votes, &batch)
         taskPlaces = routed.tasks.map { frontier.putTask($0, parentLog: log, &batch) }
         let steps = StepInputs(parts: routed.parts, followers: routed.followers, held: routed.held)

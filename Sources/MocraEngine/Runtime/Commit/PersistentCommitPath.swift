@@ -20,6 +20,9 @@ final class PersistentCommitPath: CommitPath {
     /// The modules whose first seed origins `announce` has sent.
     private var announced: Set<Int> = []
     private let holdsHosts: Bool
+    private var supply: SieveMachine.Supply = .short {
+        didSet { if supply != oldValue { durable.sieve.supplyChanged(from: oldValue, to: supply) } }
+    }
     /// The latest check of deferred URLs or held hosts.
     private var lastCheck: Task<Void, Never>?
 
@@ -40,11 +43,14 @@ final class PersistentCommitPath: CommitPath {
     func commit(_ page: Attempt, on lane: isolated CrawlLane) async -> Verdict? {
         if backlog.isFull { await waitForBacklog(on: lane) }
         let (id, commit) = (page.id, prepare(page, on: lane))
-        let urlCount = commit.found.count
+        let urlCount = commit.found.count + commit.outside.reduce(0) { $0 + $1.count }
         backlog.add(urlCount)?.resume(())
         let endSpan = context.telemetry.tracer?.begin(.commit(lane.eventPage(id)))
         do throws(StoreError) {
             lane.admission.process.commitWaits += 1
+            lane.frontier.workingSet.noteCommits(
+                waiting: lane.admission.process.commitWaits, fetching: lane.statistics.inFlight,
+                lanes: context.limits.laneCount, at: .now())
             defer { lane.admission.process.commitWaits -= 1 }
             try await durable.complete(commit).wait(on: lane.lane.taskExecutor)
             backlog.add(-urlCount)?.resume(())
@@ -172,7 +178,7 @@ final class PersistentCommitPath: CommitPath {
         var routed = RoutedInputs()
         var votes: [Vote] = []
         if !page.output.isFinished {
-            candidates = links(of: page, RequestLineages(parent: source.page))
+            candidates = links(of: page, RequestLineages(parent: source.page), on: lane)
             routed = router.route(page, from: entry)
             lane.statistics.count(candidates.errors)
             lane.statistics.count(routed)
@@ -198,6 +204,10 @@ final class PersistentCommitPath: CommitPath {
         if let plain = candidates.plain {
             commit.plain = (plain, lane.frontier.admission.refusal(of: plain.template))
         }
+        commit.excluded = candidates.excluded.map {
+            ($0, lane.frontier.admission.refusal(of: $0.template) ?? .filter)
+        }
+        commit.outside = candidates.outside?.drafts ?? []
         if page.next == nil { commit.alias = context.urlRules.ownership.plainIdentity(of: entry.payload) }
         if context.lifeCycle.gathersCommits(
             backlog: min(lane.frontier.ledger.queued, context.limits.workersMax))
@@ -209,9 +219,13 @@ final class PersistentCommitPath: CommitPath {
         return commit
     }
 
-    private func links(of page: Attempt, _ lineages: RequestLineages) -> FoundRequests {
+    private func links(of page: Attempt, _ lineages: RequestLineages, on lane: isolated CrawlLane)
+        -> FoundRequests
+    {
         guard page.participant != nil else {
-            return builder.candidates(of: page.output, from: page.entry, lineages, seen: &submitted)
+            return builder.candidates(
+                of: page.output, from: page.entry, lineages, outside: OutsideLinks(page, durable, on: lane),
+                seen: &submitted)
         }
         var listed = ListedURLs()
         return builder.candidates(
@@ -308,6 +322,7 @@ final class PersistentCommitPath: CommitPath {
             pager.resume(with: context.lifeCycle.inheritedRobots?.recentHosts ?? [])
             if hasHeldHosts { recheck(holdRules(of: lane), of: nil, on: lane) }
             context.coordinator.removeOutstanding(1)
+        case .delivery(.stored(let urls)): pager.stored(urls, &lane.frontier)
         case .delivery(.held(let hosts)): pager.held(hosts)
         case .delivery(.released(let hosts)): pager.released(hosts)
         case .delivery(.queued(let queued)):
@@ -386,6 +401,9 @@ final class PersistentCommitPath: CommitPath {
         pager.setBudget(urlsMax)
         submitted.setBudget(urlsMax)
         pager.refill(&lane.frontier)
+        let isOverfull = lane.frontier.workingSet.hasHostsOnDisk
+        let isAmple = isOverfull || lane.frontier.requestsHeld >= SieveMachine.ampleURLs
+        supply = !isAmple || context.isPaused ? .short : isOverfull ? .overfull : .ample
     }
 
     func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier) {
@@ -498,7 +516,10 @@ final class PersistentCommitPath: CommitPath {
         }
     }
 
-    func stop() { durable.outbox.letPass() }
+    func stop() {
+        supply = .short
+        durable.outbox.letPass()
+    }
 
     /// Adds nothing: the engine adds the store's counters once, for all lanes.
     func report(to progress: inout RunProgress) {}

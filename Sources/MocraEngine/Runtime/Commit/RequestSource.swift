@@ -44,6 +44,10 @@ struct FoundRequests {
     var found: [FrontierCandidate<PendingRequest>] = []
     /// Links that were left unparsed for the store to deduplicate. Always nil in an in-memory run.
     var plain: PlainLinks?
+    /// Like `plain`, for the links that the URL patterns rule out.
+    var excluded: PlainLinks?
+    /// Takes the links that may wait for a batch.
+    var outside: OutsideLinks?
     /// The number of duplicates that were dropped.
     var known = 0
     /// The links to other hosts, duplicates included, if domains have weights.

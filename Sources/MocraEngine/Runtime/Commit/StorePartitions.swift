@@ -47,6 +47,8 @@ final class StorePartitions: Sendable {
     }
 
     let all: [StorePartition]
+    /// The lanes' mailboxes, by partition.
+    let lanes: Mutex<[@Sendable (StoreDelivery) -> Void]> = Mutex([])
     private let coordinator: RunCoordinator
     /// The error of a change that failed partway. Its counts are not rolled back, so no later write is
     /// allowed.
@@ -60,6 +62,10 @@ final class StorePartitions: Sendable {
     }
 
     func owner(ofHost name: Substring) -> Int { KeyLayout.lane(ofHost: name, count: all.count) }
+
+    func send(_ delivery: StoreDelivery, to lane: Int) {
+        lanes.withLock { $0.dropFirst(lane).first }?(delivery)
+    }
 
     /// Lets changes and queries begin. Until then the store stays as it was opened, for the resume to read.
     func open() {
@@ -84,14 +90,16 @@ final class StorePartitions: Sendable {
     func submit(to index: Int, _ change: @escaping Change<Void>, then: @escaping StoreWriter.Then) {
         let frontier = all[index].frontier
         // The URLs of held hosts are not outstanding. The count must not pass zero on its way.
-        let newlyHeld = Box<Int>()
+        let effects = Box<(newlyHeld: Int, stored: StoredURLs)>()
         whenOpen { [self] in
             all[index].writer.submit { batch throws(StoreError) in
                 let before = frontier.index?.totals.held ?? 0
                 try self.apply(change, frontier, &batch)
-                newlyHeld.value = (frontier.index?.totals.held ?? 0) - before
-            } then: { [coordinator] error in
-                guard error == nil, let held = newlyHeld.value else { return then(error) }
+                let stored = exchange(&frontier.unannounced, with: StoredURLs())
+                effects.value = ((frontier.index?.totals.held ?? 0) - before, stored)
+            } then: { [self] error in
+                guard error == nil, let (held, stored) = effects.value else { return then(error) }
+                if !stored.isEmpty { send(.stored(stored), to: index) }
                 frontier.outbox.batchWasWritten()
                 if held < 0 { coordinator.addOutstanding(-held) }
                 then(nil)

@@ -12,7 +12,7 @@ protocol RunLifeCycle: Sendable {
     var isReplicated: Bool { get }
     /// The next three say which row formats every possible owner of the run can read.
     var separatesWork: Bool { get }
-    var storesHostLogs: Bool { get }
+    var seenLayout: SeenLayout { get }
     var keepsRoutes: Bool { get }
     /// Distinguishes this shard's crash marks from those of the run's other shards.
     var markOwner: UInt64 { get }
@@ -68,7 +68,7 @@ struct StandaloneLifeCycle: RunLifeCycle {
     var providedStore: (any Store)? { nil }
     var isReplicated: Bool { false }
     var separatesWork: Bool { true }
-    var storesHostLogs: Bool { true }
+    var seenLayout: SeenLayout { .indexed }
     var keepsRoutes: Bool { true }
     var markOwner: UInt64 { 0 }
     var idleSince: LoopInstant? { nil }

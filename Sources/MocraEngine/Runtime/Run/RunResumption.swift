@@ -46,7 +46,9 @@ struct RunResumption: Sendable {
         // A shard skips the count: it would lengthen the handover, and the journal's checksums already cover
         // the rows.
         if queued <= Self.rowsCountedMax, !context.lifeCycle.isReplicated {
-            try FrontierReader(state.frontier).checkRowCount(queued)
+            // After a shard is dropped, the next start expands the small hosts of the others.
+            let small = opening.absent.isEmpty ? state.frontier.counts.smallURLs : 0
+            try FrontierReader(state.frontier).checkRowCount(queued - small)
         }
         return try opening.tasks()
     }

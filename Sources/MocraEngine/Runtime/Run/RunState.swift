@@ -201,7 +201,7 @@ struct RunStateOpener {
         var system = SystemRandomNumberGenerator()
         return try RunOpening(
             store, plan.modules, newRun: options.run ?? RunIdentifier(using: &system), names,
-            separatesWork: lifeCycle.separatesWork, storesHostLogs: lifeCycle.storesHostLogs)
+            separatesWork: lifeCycle.separatesWork, seenLayout: lifeCycle.seenLayout)
     }
 
     /// Afterwards the run opens like one that resumes.

@@ -71,8 +71,8 @@ package final class RunPart: Sendable {
     package let onlyDelivers: Bool
     /// False if nodes of version 0.1.0 may own other shards. All shards must compute the same identities.
     let separatesWork: Bool
-    /// False if nodes that cannot read `HostLogRows` may own the shard later.
-    let storesHostLogs: Bool
+    /// The newest layout that every node can read.
+    let seenLayout: SeenLayout
     /// False if nodes of version 0.2.0, whose URLs have no routes after `#`, may own other shards.
     let keepsRoutes: Bool
     let sendsVotes: Bool
@@ -84,10 +84,10 @@ package final class RunPart: Sendable {
 
     package init(
         run: String, _ shards: ShardMap, store: any Store, node: Node, onlyDelivers: Bool,
-        separatesWork: Bool = true, storesHostLogs: Bool = true, keepsRoutes: Bool = true,
+        separatesWork: Bool = true, seenLayout: SeenLayout = .indexed, keepsRoutes: Bool = true,
         sendsVotes: Bool = true, linkBase: UInt64 = 0
     ) {
-        (self.storesHostLogs, self.keepsRoutes) = (storesHostLogs, keepsRoutes)
+        (self.seenLayout, self.keepsRoutes) = (seenLayout, keepsRoutes)
         (self.run, self.shards, self.store, self.node) = (run, shards, store, node)
         self.onlyDelivers = onlyDelivers
         self.separatesWork = separatesWork

@@ -51,6 +51,10 @@ struct ShardEndpoint: Sendable {
             throw .io(
                 path: frontier.store.path, reason: "cannot read links from shard \(batch.sender): \(error)")
         }
+        // More waiting links would exceed their memory, or hold up a stop.
+        for case (_, .waiting) in messages where durable.sieve.isFull || coordinator.stopCause != nil {
+            return false
+        }
         guard !context.storage.isPaused, let hold = RunHold(fromOutside: coordinator) else { return false }
         defer { hold.release() }
         for case (_, .origins(let origins, let module)) in messages {

@@ -7,7 +7,7 @@ struct ShardLifeCycle: RunLifeCycle {
     var providedStore: (any Store)? { part.store }
     var isReplicated: Bool { true }
     var separatesWork: Bool { part.separatesWork }
-    var storesHostLogs: Bool { part.storesHostLogs }
+    var seenLayout: SeenLayout { part.seenLayout }
     var keepsRoutes: Bool { part.keepsRoutes }
     var markOwner: UInt64 { UInt64(part.shards.own + 1) }
     var idleSince: LoopInstant? { part.node.idleSince }

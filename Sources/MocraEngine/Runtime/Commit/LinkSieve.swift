@@ -1,0 +1,136 @@
+import MocraFastPath
+import Synchronization
+
+/// Gathers a run's committed `WaitingLinks`, and has its partitions admit them when `SieveMachine` says so.
+/// The run neither completes nor finishes a stop while links wait.
+///
+/// Isolation: any thread.
+final class LinkSieve: Sendable {
+    private struct State {
+        var machine: SieveMachine
+        var rows: [WaitingLinks.Stored] = []
+        /// The partitions that have not finished the current batch.
+        var admitting: Int = 0
+        /// The budget that a node's runs share for their seen sets, and its size in bytes.
+        var shared: (share: MemoryBudget.Share, bytes: Int)?
+    }
+
+    /// A batch may take one such part of the seen set's memory.
+    private static let memoryParts: Int = 5
+
+    private let partitions: StorePartitions
+    private let coordinator: RunCoordinator
+    private let state: Mutex<State>
+    private let bytesMax: Int
+    /// A copy that every page reads, without the lock.
+    private let lastIntake: Atomic<UInt8> = Atomic(SieveMachine.Intake.nothing.rawValue)
+
+    init(_ partitions: StorePartitions, _ coordinator: RunCoordinator) {
+        self.partitions = partitions
+        self.coordinator = coordinator
+        bytesMax = partitions.all.reduce(0) { $0 + $1.frontier.seen.bytesMax } / Self.memoryParts
+        let machine = SieveMachine(laneCount: partitions.all.count, bytesMax: bytesMax)
+        state = Mutex(State(machine: machine, shared: partitions.all[0].frontier.seen.sharedBudget))
+    }
+
+    deinit { state.withLock { $0.shared?.share.report(0) } }
+
+    var intake: SieveMachine.Intake { .init(rawValue: lastIntake.load(ordering: .relaxed)) ?? .nothing }
+    var isFull: Bool { state.withLock { $0.machine.isFull } }
+
+    /// Takes rows that were just written. The caller has work outstanding.
+    func add(_ rows: [WaitingLinks.Stored]) {
+        update { state in
+            state.rows += rows
+            for (_, row) in rows {
+                state.machine.add(
+                    links: row.links.count, bytes: row.memoryBytes,
+                    areAllRefused: row.links.allSatisfy { $0.refusal != nil }, at: .now())
+            }
+        }
+    }
+
+    func supplyChanged(from old: SieveMachine.Supply, to new: SieveMachine.Supply) {
+        update { $0.machine.supplyChanged(from: old, to: new) }
+    }
+
+    /// Call it once a second.
+    func tick() { update { _ in } }
+
+    private func update(_ change: @Sendable (inout State) -> Void) {
+        let queued = coordinator.load.outstanding
+        let (batch, hasEmptied) = state.withLock { state -> ([WaitingLinks.Stored]?, Bool) in
+            let wasEmpty = state.machine.isEmpty
+            change(&state)
+            if let total = state.shared?.bytes,
+                let kibibytes = state.shared?.share.limit(holding: state.machine.bytes >> 10, of: total >> 10)
+            {
+                state.machine.bytesMax = min(bytesMax, (kibibytes << 10) / Self.memoryParts)
+            }
+            defer { lastIntake.store(state.machine.intake.rawValue, ordering: .relaxed) }
+            if wasEmpty, !state.machine.isEmpty {
+                coordinator.addOutstanding(1)
+                coordinator.began()
+            }
+            guard state.machine.beginsBatch(queued: queued, at: .now()) else {
+                return (nil, !wasEmpty && state.machine.isEmpty)
+            }
+            state.admitting = partitions.all.count
+            return (exchange(&state.rows, with: []), false)
+        }
+        if hasEmptied {
+            coordinator.removeOutstanding(1)
+            coordinator.ended()
+        }
+        guard let batch else { return }
+        for index in partitions.all.indices { admitSlice(of: batch, on: index, Box(), admitted: 0) }
+    }
+
+    /// - Parameter admitted: The links of the partition's earlier slices.
+    private func admitSlice(
+        of rows: [WaitingLinks.Stored], on index: Int, _ progress: Box<LinkAdmission>, admitted: Int
+    ) {
+        // Admission keeps ahead of new links, so a batch ends before the next is half as large.
+        let due = 2 * state.withLock { $0.machine.links } / partitions.all.count
+        let count = min(max(LinkAdmission.sliceLinks, due - admitted), 32 * LinkAdmission.sliceLinks)
+        let slices = (count + LinkAdmission.sliceLinks - 1) / LinkAdmission.sliceLinks
+        for slice in 1...slices {
+            let queued = Box<Int>()
+            submit(to: index) { frontier, batch throws(StoreError) in
+                let admission = progress.value ?? LinkAdmission(rows, frontier)
+                progress.value = admission
+                if !admission.isDone { queued.value = try admission.admit(LinkAdmission.sliceLinks, &batch) }
+            } then: { [self] in
+                coordinator.addOutstanding(queued.value ?? 0)
+                guard slice == slices else { return }
+                if progress.value?.isDone == true { return finish(rows, on: index) }
+                admitSlice(
+                    of: rows, on: index, progress, admitted: admitted + slices * LinkAdmission.sliceLinks)
+            }
+        }
+    }
+
+    /// The last partition deletes the batch's rows.
+    private func finish(_ rows: [WaitingLinks.Stored], on index: Int) {
+        let isLast = state.withLock { state in
+            state.admitting -= 1
+            return state.admitting == 0
+        }
+        guard isLast else { return }
+        submit(to: index) { _, batch in
+            for (sequence, _) in rows { batch.delete(.queue, TransferRow.key(sequence)) }
+        } then: { [self] in
+            update { $0.machine.batchEnded() }
+        }
+    }
+
+    /// A run that was cancelled or has failed leaves the rest to its next start.
+    private func submit(
+        to index: Int, _ change: @escaping StorePartitions.Change<Void>, then: @escaping @Sendable () -> Void
+    ) {
+        guard !coordinator.hasEnded else { return }
+        partitions.submit(to: index, change) { [coordinator] error in
+            if let error { coordinator.end(.failed(.store(error))) } else { then() }
+        }
+    }
+}
