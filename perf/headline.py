@@ -27,6 +27,14 @@ COLUMNS = {
         "network_mbit_per_second",
         "output_kib_per_page",
     ],
+    "aged": [
+        "stored_urls",
+        "cpu_us_per_page",
+        "cpu_us_per_new_url",
+        "peak_mib",
+        "disk_bytes_per_url",
+        "resume_cpu_seconds",
+    ],
     "web": ["page_kib", "cpu_us_per_domain", "cpu_us_per_page", "pages_per_second", "peak_mib"],
     "site": ["cpu_us_per_page", "peak_mib"],
     "fetch": ["cpu_us_per_request"],
@@ -76,6 +84,10 @@ def number(value: float) -> str:
     return f"{value:,.{0 if value >= 100 else 1 if value >= 10 else 2}f}"
 
 
+def heading(measure: Json) -> str:
+    return f"{measure['title']} ({measure['unit']})".removesuffix(" ()")
+
+
 def cell(measure: Json | None) -> str:
     if measure is None:
         return ""
@@ -119,10 +131,9 @@ def comparisons(result: Json) -> list[Comparison]:
 def compared_lines(result: Json) -> list[list[str]]:
     lines = [["Workload", "Measure", "mocra", "Peer", "Ratio"], ["---", "---", "---:", "---", "---"]]
     for row in comparisons(result):
-        title = f"{row.ours['title']} ({row.ours['unit']})".removesuffix(" ()")
         ours, theirs = (number(statistics.median(side["rounds"])) for side in (row.ours, row.theirs))
         ratio = f"{row.ratio()} ({min(row.ratios()):.2f}–{max(row.ratios()):.2f})"
-        lines.append([row.workload, title, ours, f"{row.peer}: {theirs}", ratio])
+        lines.append([row.workload, heading(row.ours), ours, f"{row.peer}: {theirs}", ratio])
     return lines
 
 
@@ -130,7 +141,7 @@ def own_lines(result: Json) -> list[list[str]]:
     rows = {name.removesuffix(", mocra"): row for name, row in measures(result).items()}
     known = {name: measure for row in rows.values() for name, measure in row.items()}
     names = [name for name in COLUMNS[result["benchmark"]] if name in known]
-    lines = [["Workload", *(f"{known[name]['title']} ({known[name]['unit']})" for name in names)]]
+    lines = [["Workload", *(heading(known[name]) for name in names)]]
     lines += [["---", *["---:"] * len(names)]]
     lines += [[title, *(cell(row.get(name)) for name in names)] for title, row in rows.items()]
     return lines
@@ -139,8 +150,10 @@ def own_lines(result: Json) -> list[list[str]]:
 def table(result: Json) -> str:
     lines = compared_lines(result) if result["benchmark"] in PAIRS else own_lines(result)
     machine = result["machine"]
+    rounds = result["parameters"]["rounds"]
+    basis = "One round" if rounds == "1" else f"Medians of {rounds} rounds"
     source = (
-        f"Medians of {result['parameters']['rounds']} rounds with mocra {version(result)}, on "
+        f"{basis} with mocra {version(result)}, on "
         f"{machine['cores']} cores of {machine['cpu']} with Linux {machine['kernel'].partition('-')[0]}."
     )
     limits = [note.partition(". ")[0] + "." for note in result["notes"] if note.startswith("Limit: ")]

@@ -26,6 +26,7 @@ Samples = Iterator[tuple[str, float]]
 # For each command of mocra-bench: its options, the published size, and the size for --smoke.
 COMMANDS = {
     "capacity": ("", "--seconds 4", "--seconds 1 --loops 1"),
+    "aged": ("--rounds 1", "--urls 1M,10M,100M", "--urls 50k --sample-pages 200"),
     "web": ("", "--seconds 30", "--seconds 3 --seeds 30 --domains 100"),
     "site": ("--without scrapy", "", "--root /usr/share/doc/sqlite3"),
     "codec": ("--against msgpack-c", "", "--turns 1000"),
@@ -96,7 +97,7 @@ def measure(part: str, options: argparse.Namespace) -> Json:
     if part in COMMANDS:
         fixed, full, smoke = COMMANDS[part]
         size = smoke if options.smoke else full
-        return bench(options, part, *f"{fixed} {size} --rounds {options.rounds}".split())
+        return bench(options, part, *f"--rounds {options.rounds} {fixed} {size}".split())
     # The shortest benchmark records the machine, its load and the versions.
     result = bench(options, "codec", "--turns", "1000", "--rounds", "1")
     sample, unit = SCRIPTS[part]

@@ -26,6 +26,10 @@ enum CrawlMetric: String, CaseIterable {
     case brokerDiskBytesPerURL = "broker_disk_bytes_per_url"
     case nodeDiskBytesPerURL = "node_disk_bytes_per_url"
     case queuedURLs = "queued_urls"
+    case storedURLs = "stored_urls"
+    case cpuUsPerNewURL = "cpu_us_per_new_url"
+    case diskBytesPerURL = "disk_bytes_per_url"
+    case resumeCPUSeconds = "resume_cpu_seconds"
     case handoverSeconds = "handover_seconds"
     case failoverSeconds = "failover_seconds"
     case peakMiB = "peak_mib"
@@ -78,6 +82,10 @@ enum CrawlMetric: String, CaseIterable {
         case .brokerDiskBytesPerURL: ("Broker disk per URL", "bytes", .lower)
         case .nodeDiskBytesPerURL: ("Node disk per URL", "bytes", .lower)
         case .queuedURLs: ("Queued URLs", "", nil)
+        case .storedURLs: ("Stored URLs", "", nil)
+        case .cpuUsPerNewURL: ("CPU per URL while growing", "µs", .lower)
+        case .diskBytesPerURL: ("Disk per URL", "bytes", .lower)
+        case .resumeCPUSeconds: ("CPU of a resume", "s", nil)
         case .handoverSeconds: ("Pause in a handover", "s", .lower)
         case .failoverSeconds: ("Pause after a kill", "s", .lower)
         case .peakMiB: ("Peak memory", "MiB", .lower)

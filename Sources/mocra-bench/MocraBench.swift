@@ -16,7 +16,9 @@ struct MocraBench: AsyncParsableCommand {
               mocra-bench fetch --url http://127.0.0.1:8080/ --rate 1000 --seconds 30
             """,
         groupedSubcommands: [
-            CommandGroup(name: "Machine capacity", subcommands: [CapacityCommand.self, OriginCommand.self]),
+            CommandGroup(
+                name: "Machine capacity",
+                subcommands: [CapacityCommand.self, AgedCommand.self, OriginCommand.self]),
             CommandGroup(name: "Saved result", subcommands: [CompareCommand.self, ReportCommand.self]),
             CommandGroup(name: "Load test", subcommands: [FetchCommand.self]),
             CommandGroup(

@@ -33,7 +33,7 @@ struct CapacityOrigin {
 /// Runs every workload at every number of loops. The rounds are interleaved, so drift affects all alike.
 struct CapacityBench {
     let program: String
-    let directory: String
+    let disk: MeasuredDisk
     let origin: CapacityOrigin
     let dnsPort: UInt16
     let warmupSeconds: Double

@@ -1,6 +1,4 @@
 import ArgumentParser
-internal import FoundationEssentials
-internal import Glibc
 internal import MocraEngine
 internal import MocraFastPath
 
@@ -25,6 +23,8 @@ struct CapacityCommand: Benchmark {
 
     @Option(help: ArgumentHelp("Estimate a job of this many pages.", valueName: "count"))
     var pages: Int = 10_000_000
+    @Option(help: ArgumentHelp("Base the estimate on this result of `mocra-bench aged`.", valueName: "file"))
+    var aged: String?
     @Option(help: ArgumentHelp("Size of a page before compression (default: 100).", valueName: "KiB"))
     var pageKib: Int?
     @Option(
@@ -81,12 +81,14 @@ struct CapacityCommand: Benchmark {
     }
 
     func measure() async throws -> Measurements {
+        let growth = try aged.map(StateGrowth.init(path:))
         Interruption.install()
         let server =
             try origin == nil
             ? OriginServer(
                 OriginAddress(host: "127.0.0.1", port: 0),
-                content: OriginContent(warc: warc, pageKiB: pageKib ?? OriginCommand.defaultPageKiB))
+                site: CapacitySite(
+                    OriginContent(warc: warc, pageKiB: pageKib ?? OriginCommand.defaultPageKiB)))
             : nil
         let address = origin ?? OriginAddress(host: "127.0.0.1", port: server?.port ?? 0)
         let resolved = try address.resolve()
@@ -95,18 +97,18 @@ struct CapacityCommand: Benchmark {
         return try await NodeAPI.with(connections: 1, timeoutMs: 30_000) { api in
             let origin = CapacityOrigin(
                 fetcher: api.fetcher, address: resolved, port: address.port, isLocal: server != nil)
-            return try await measure(origin, dnsPort: resolver.port)
+            return try await measure(origin, dnsPort: resolver.port, growth: growth)
         }
     }
 
-    private func measure(_ origin: CapacityOrigin, dnsPort: UInt16) async throws -> Measurements {
+    private func measure(_ origin: CapacityOrigin, dnsPort: UInt16, growth: StateGrowth?) async throws
+        -> Measurements
+    {
         let status = try await origin.status()
         let turns = workloads.count * loopCounts.count * rounds
         let window = seconds ?? min(10, max(4, (Self.budgetSeconds / Double(turns) * 0.8).rounded(.down)))
-        let parent =
-            directory ?? ProcessInfo.processInfo.environment["TMPDIR"].flatMap { $0.isEmpty ? nil : $0 }
         let bench = CapacityBench(
-            program: program, directory: CrawlBenchOptions.absolute(parent ?? "/var/tmp"), origin: origin,
+            program: program, disk: MeasuredDisk(directory), origin: origin,
             dnsPort: dnsPort, warmupSeconds: window / 4, seconds: window)
         let machine = Hardware.current.summary
         Display.status(
@@ -114,12 +116,8 @@ struct CapacityCommand: Benchmark {
         )
         let report = CapacityReport(
             rows: try await bench.run(workloads, loops: loopCounts, rounds: rounds), origin: status,
-            isOriginLocal: origin.isLocal, jobPages: pages)
-        var remarks = [report.assumptions]
-        if Self.isInMemory(bench.directory) {
-            remarks.append(
-                "The directory is in memory, so no disk was measured. Choose one with --directory.")
-        }
+            isOriginLocal: origin.isLocal, jobPages: pages, growth: growth)
+        let remarks = [report.assumptions] + report.stateAssumptions + bench.disk.remarks
         if !json {
             let legend = "\(rounds > 1 ? "Medians of \(rounds) rounds" : "One round") on \(machine)."
             let blocks = [report.table, [legend] + report.limits, report.estimates, remarks]
@@ -129,20 +127,6 @@ struct CapacityCommand: Benchmark {
             series: report.rows.map(\.series), notes: report.limits + report.estimates + remarks,
             wasCrowded: report.rows.contains { $0.limit == .otherPrograms }, pagesVersion: status.pagesVersion
         )
-    }
-
-    /// Whether the innermost mount above the directory is a tmpfs.
-    private static func isInMemory(_ directory: String) -> Bool {
-        let path = URL(filePath: directory).resolvingSymlinksInPath().path + "/"
-        var innermost: (length: Int, type: Substring) = (0, "")
-        for line in TemporaryFolder.read("/proc/self/mounts").split(separator: "\n") {
-            let fields: [Substring] = line.split(separator: " ")
-            guard fields.count > 2, fields[1].count >= innermost.length else { continue }
-            if fields[1] == "/" || path.hasPrefix("\(fields[1])/") {
-                innermost = (fields[1].count, fields[2])
-            }
-        }
-        return innermost.type == "tmpfs"
     }
 }
 

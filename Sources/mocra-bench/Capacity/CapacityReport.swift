@@ -39,6 +39,7 @@ struct CapacityReport {
     let isOriginLocal: Bool
     /// The size of the job to estimate.
     let jobPages: Int
+    let growth: StateGrowth?
 
     var table: [String] {
         let header = ["Workload", "Loops", "Pages/s"] + Self.columns.map(\.title) + ["Limit"]
@@ -61,11 +62,12 @@ struct CapacityReport {
     /// One line for each workload, at its fastest number of loops.
     var estimates: [String] {
         let pages = Double(jobPages)
+        let addedSeconds = (growth?.addedCPUUsPerPage(jobPages: jobPages) ?? 0) / 1e6
         return rows.map(\.workload).distinct.compactMap { workload in
             let best = rows.filter { $0.workload == workload }
                 .max { $0.figures(.pagesPerSecond).median < $1.figures(.pagesPerSecond).median }
             guard let best else { return nil }
-            let rate = best.figures(.pagesPerSecond).median
+            let rate = 1 / (1 / best.figures(.pagesPerSecond).median + addedSeconds / Double(best.loops))
             return "\(best.name): \(Display.count(jobPages, "page")) take \(Self.duration(pages / rate)),"
                 + " download \(Self.size(kibibytes: pages * best.figures(.wireKiBPerPage).median)) and write"
                 + " \(Self.size(kibibytes: pages * best.figures(.outputKiBPerPage).median))."
@@ -77,7 +79,23 @@ struct CapacityReport {
         let archived = origin.archivedPages.map { " on average (\($0) from a WARC file)" }
         let codings = origin.pagesVersion == nil ? "gzip" : "gzip or Brotli"
         return "Pages have \(origin.pageKib) KiB\(archived ?? ""), and come in \(codings) over plain"
-            + " HTTP. TLS, new hosts and a growing queue make a real crawl slower."
+            + " HTTP. TLS, new hosts and links between hosts make a real crawl slower."
+    }
+
+    var stateAssumptions: [String] {
+        guard let growth else {
+            return [
+                "The estimates assume an empty store. For a large job, run mocra-bench aged --save FILE,"
+                    + " and add --aged FILE here."
+            ]
+        }
+        let urls = growth.urls(jobPages: jobPages)
+        let state = Self.size(kibibytes: urls * growth.diskBytesPerURL / 1_024)
+        let added = Display.number(growth.addedCPUUsPerPage(jobPages: jobPages))
+        return [
+            "The job finds \(Display.number(urls)) URLs, which take \(state) of state. The estimates include"
+                + " \(added) µs of CPU per page for its growth."
+        ] + growth.caveats(jobPages: jobPages)
     }
 
     private static func duration(_ seconds: Double) -> String {

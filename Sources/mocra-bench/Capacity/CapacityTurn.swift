@@ -1,5 +1,4 @@
 internal import FoundationEssentials
-internal import Glibc
 
 /// One persistent crawl of the origin, measured over a window that starts after a warm-up.
 struct CapacityTurn {
@@ -31,14 +30,12 @@ struct CapacityTurn {
         var origin: OriginStatus
     }
 
-    private static let freeBytesMin: Double = Double(256 << 20)
-
     let setup: CapacityBench
     let workload: Workload
     let loops: Int
 
     func run() async throws -> Outcome {
-        let folder = try TemporaryFolder.make(in: setup.directory)
+        let folder = try TemporaryFolder.make(in: setup.disk.directory)
         defer { TemporaryFolder.remove(folder) }
         let cores = try CoreSet.allowed().last(loops)
         let command = try command(in: folder)
@@ -52,7 +49,8 @@ struct CapacityTurn {
             let end = ContinuousClock.now + .seconds(seconds)
             while !isDone(), .now < end {
                 try await Task.sleep(until: min(end, .now + .milliseconds(100)))
-                try check(folder: folder)
+                try Interruption.check()
+                try setup.disk.requireSpace()
                 // Poll the exit first but report it last: a crawl whose pages all fail also exits, and its
                 // failed pages are the better explanation.
                 let exit = try crawler.poll()
@@ -112,15 +110,6 @@ struct CapacityTurn {
             // The crawler ends by itself if this process is killed.
             "--max-time", "\(Int(setup.warmupSeconds + setup.seconds) + 130)",
         ] + extra + settings.flatMap { ["--set", $0] }
-    }
-
-    private func check(folder: String) throws {
-        try Interruption.check()
-        var disk = statvfs()
-        guard unsafe statvfs(folder, &disk) == 0,
-            Double(disk.f_bavail) * Double(disk.f_frsize) < Self.freeBytesMin
-        else { return }
-        throw BenchFailure("\(setup.directory) has under 256 MiB free; choose another with --directory")
     }
 
     private func outcome(from before: Counters, to after: Counters, _ threads: ThreadActivity) -> Outcome {

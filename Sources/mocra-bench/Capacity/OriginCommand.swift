@@ -28,7 +28,7 @@ struct OriginCommand: AsyncParsableCommand {
     func validate() throws { try CrawlBenchOptions.require("page-kib", pageKib, in: Self.pageKiBRange) }
 
     func run() async throws {
-        let server = try OriginServer(listen, content: OriginContent(warc: warc, pageKiB: pageKib))
+        let server = try OriginServer(listen, site: CapacitySite(OriginContent(warc: warc, pageKiB: pageKib)))
         print("http://\(listen.host):\(server.port)/")
         fflush(nil)
         while true { try await Task.sleep(for: .seconds(3_600)) }

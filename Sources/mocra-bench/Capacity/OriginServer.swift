@@ -1,23 +1,13 @@
 internal import Glibc
-internal import MocraEngine
 internal import Synchronization
 
-/// What an origin reports at `/_status`.
-struct OriginStatus: Codable {
-    /// The CPU time of the origin's process so far.
-    var cpuSeconds: Double
-    var cores: Int
-    var pageKib: Int
-    /// The number of different pages, if they come from a WARC file.
-    var archivedPages: Int?
-    /// `OriginPages.version`. Nil for the first version, which had no Brotli.
-    var pagesVersion: Int?
-    /// Totals of the responses with a page.
-    var pages: Int
-    var bytes: Int
+/// What an `OriginServer` serves, apart from robots.txt. Many threads call it at once.
+protocol OriginSite: Sendable {
+    /// The complete response to a GET request with this head, or nil to close the connection.
+    func response(to head: UnsafePointer<CChar>) -> [UInt8]?
 }
 
-/// An HTTP/1.1 server for `OriginPages`, which runs until the process ends.
+/// An HTTP/1.1 server for an `OriginSite`, which runs until the process ends.
 ///
 /// Each connection has a thread that blocks in `recv`. A request then costs two system calls, and the kernel
 /// spreads the work over all cores.
@@ -28,27 +18,30 @@ final class OriginServer: Sendable {
         init(_ body: @escaping @Sendable () -> Void) { self.body = body }
     }
 
-    private static let connectionsMax: Int = 4_096
+    static let connectionsMax: Int = 4_096
     private static let robots: [UInt8] = OriginPages.response(
         Array("User-agent: *\nDisallow: /private/\n".utf8), type: "text/plain")
 
     let port: UInt16
-    private let pageKiB: Int
-    private let archivedPages: Int?
-    private let pages: OriginPages
-    private let pageCount: Atomic<Int> = Atomic(0)
-    private let byteCount: Atomic<Int> = Atomic(0)
+    private let site: any OriginSite
     private let connectionCount: Atomic<Int> = Atomic(0)
 
-    /// Port 0 selects a free port.
-    init(_ address: OriginAddress, content: OriginContent) throws {
-        pageKiB = content.meanKiB
-        archivedPages = content.isArchived ? content.pages.count : nil
-        pages = try OriginPages(content)
+    /// Port 0 selects a free port. With an `interface`, only connections through it are accepted.
+    init(_ address: OriginAddress, interface: String? = nil, site: any OriginSite) throws {
+        self.site = site
         ProcessFacts.raiseDescriptorLimit()
         var local = NginxProcess.address(port: address.port)
         local.sin_addr.s_addr = try address.resolve().bigEndian
         let listener = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        if let interface,
+            unsafe setsockopt(
+                listener, SOL_SOCKET, SO_BINDTODEVICE, interface, socklen_t(interface.utf8.count)) != 0
+        {
+            defer { close(listener) }
+            throw BenchFailure(
+                "cannot listen on \(interface): \(ChildProcess.errorText(errno));"
+                    + " this needs Linux 5.7 or later, or root")
+        }
         var on: Int32 = 1
         unsafe setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, 4)
         // Accepted sockets inherit this.
@@ -126,33 +119,7 @@ final class OriginServer: Sendable {
         func starts(with prefix: String) -> Bool { unsafe strncmp(head, prefix, prefix.utf8.count) == 0 }
         guard starts(with: "GET /") else { return nil }
         if starts(with: "GET /robots.txt ") { return Self.robots }
-        if starts(with: "GET /_status ") {
-            let usage = Usage.now()
-            let status = OriginStatus(
-                cpuSeconds: (usage.userUs + usage.systemUs) / 1e6, cores: ProcessorCount.available,
-                pageKib: pageKiB, archivedPages: archivedPages, pagesVersion: OriginPages.version,
-                pages: pageCount.load(ordering: .relaxed),
-                bytes: byteCount.load(ordering: .relaxed))
-            return (try? status.jsonLine()).map {
-                OriginPages.response(Array($0.utf8), type: "application/json")
-            }
-        }
-        let serial = pageCount.add(1, ordering: .relaxed).oldValue
-        let response = pages.response(
-            serial: serial, acceptsGzip: unsafe Self.accepts("gzip", head: head),
-            acceptsBrotli: unsafe Self.accepts("br", head: head))
-        byteCount.add(response.count, ordering: .relaxed)
-        return response
-    }
-
-    private static func accepts(_ coding: String, head: UnsafePointer<CChar>) -> Bool {
-        let name = "\naccept-encoding:"
-        var line = unsafe strstr(head, "\n")
-        while let start = unsafe line, unsafe strncasecmp(start, name, name.utf8.count) != 0 {
-            unsafe line = strstr(start + 1, "\n")
-        }
-        guard let field = unsafe line, let found = unsafe strstr(field, coding) else { return false }
-        return unsafe field.distance(to: found) < Int(strcspn(field, "\r"))
+        return unsafe site.response(to: head)
     }
 
     private static func send(_ bytes: [UInt8], to connection: Int32) -> Bool {

@@ -22,6 +22,8 @@ struct Series: Codable {
     }
 
     subscript(name: String) -> Measure? { measures.first { $0.name == name } }
+
+    func median(_ metric: CrawlMetric) -> Double? { self[metric.rawValue]?.figures.median }
 }
 
 /// One quantity, with its value in each round.

@@ -40,19 +40,13 @@ enum Plot {
         let seconds = max(2, rounds.map(\.count).max() ?? 0)
         let top = axisEnd(above: rounds.joined().max() ?? 0)
         func x(_ second: Int) -> Double { 62 + 288 * Double(second - 1) / Double(seconds - 1) }
-        func y(_ value: Double) -> Double { 120 - 110 * max(0, value) / top }
-        let grid = [0, top / 2, top].map { value -> Markup in
-            """
-            <line x1="62" x2="350" y1="\(y(value))" y2="\(y(value))"/>
-            <text x="56" y="\(y(value) + 4)" text-anchor="end">\(Display.number(value))</text>
-            """
-        }
         let ticks = [1, (seconds + 1) / 2, seconds].distinct.map { second -> Markup in
             "<text x=\"\(x(second))\" y=\"137\" text-anchor=\"middle\">\(second) s</text>"
         }
         let lines = traces.flatMap { trace in
             (trace.measure.samples ?? []).filter { !$0.isEmpty }.enumerated().map { round, values -> Markup in
-                let points = values.enumerated().map { index, value -> Markup in "\(x(index + 1)),\(y(value))"
+                let points = values.enumerated().map { index, value -> Markup in
+                    "\(x(index + 1)),\(y(value, top))"
                 }
                 // The first point is repeated, so that a round of one sample shows as a dot.
                 return """
@@ -61,12 +55,56 @@ enum Plot {
                     """
             }
         }
+        return chart(heading, top: top, ticks + lines)
+    }
+
+    /// A line for each result through its median rounds, over a logarithmic axis. Sizes are at least 1.
+    static func curves(_ heading: String, lines: [[(size: Double, trace: Trace)]]) -> Markup {
+        let exponents = lines.joined().map { log10($0.size) }
+        let first = floor(exponents.min() ?? 0)
+        let last = max(first + 1, ceil(exponents.max() ?? 0))
+        let top = axisEnd(above: lines.joined().map(\.trace.measure.figures.median).max() ?? 0)
+        func x(_ size: Double) -> Double { 62 + 288 * (log10(size) - first) / (last - first) }
+        let ticks = stride(from: first, through: last, by: 1).map { exponent -> Markup in
+            let size = pow(10, exponent)
+            let label = ShortCount(Int(size)).description
+            return "<text x=\"\(x(size))\" y=\"137\" text-anchor=\"middle\">\(label)</text>"
+        }
+        let marks = lines.filter { !$0.isEmpty }.map { line -> Markup in
+            var points: [Markup] = []
+            var dots: [Markup] = []
+            for (size, trace) in line {
+                let figures = trace.measure.figures
+                points.append("\(x(size)),\(y(figures.median, top))")
+                dots.append(
+                    """
+                    <circle cx="\(x(size))" cy="\(y(figures.median, top))" r="3" fill="currentColor">
+                    <title>\(trace.label): \(Display.spread(figures)) at \(Display.number(size))</title>
+                    </circle>
+                    """)
+            }
+            return """
+                <g class="c\(line[0].trace.color)"><polyline points="\(each: points)"/>\(each: dots)</g>
+                """
+        }
+        return chart(heading, top: top, ticks + marks)
+    }
+
+    private static func chart(_ heading: String, top: Double, _ marks: [Markup]) -> Markup {
+        let grid = [0, top / 2, top].map { value -> Markup in
+            """
+            <line x1="62" x2="350" y1="\(y(value, top))" y2="\(y(value, top))"/>
+            <text x="56" y="\(y(value, top) + 4)" text-anchor="end">\(Display.number(value))</text>
+            """
+        }
         return """
             <figure><figcaption>\(heading)</figcaption>
             <svg class="timeline" viewBox="0 0 372 142" role="img" aria-label="\(heading)">
-            \(each: grid + ticks + lines)</svg></figure>
+            \(each: grid + marks)</svg></figure>
             """
     }
+
+    private static func y(_ value: Double, _ top: Double) -> Double { 120 - 110 * max(0, value) / top }
 
     private static func axisEnd(above value: Double) -> Double {
         guard value > 1e-9 else { return 1 }

@@ -60,6 +60,7 @@ struct ReportPage {
             <section><h2>\(benchmark)</h2>
             <div class="cards wide">\(each: entries.map(card))</div>
             \(each: comparisons)
+            \(html: curves(entries))
             <h3>Measures</h3>
             <p class="hint">A bar is the median round, and its line spans the lowest to the highest.</p>
             <div class="cards">\(each: bars(entries))</div>
@@ -89,6 +90,28 @@ struct ReportPage {
             let heading = measures.first { $0.name == name }?.heading ?? name
             return Plot.bars(heading, groups: groups.filter { !$0.traces.isEmpty })
         }
+    }
+
+    /// Plots each compared measure against the size of the state, for the series that record one.
+    private func curves(_ entries: [Entry]) -> Markup {
+        let sized = entries.map(\.result.seriesBySize)
+        let measures = sized.joined().flatMap(\.series.measures).filter { $0.better != nil }
+        guard !measures.isEmpty else { return "" }
+        let plots = measures.map(\.name).distinct.map { name -> Markup in
+            let lines = zip(entries, sized).map { entry, rows in
+                rows.compactMap { row -> (size: Double, trace: Plot.Trace)? in
+                    guard let measure = row.series[name] else { return nil }
+                    return (
+                        row.urls, Plot.Trace(color: entry.color, label: entry.result.label, measure: measure)
+                    )
+                }
+            }
+            return Plot.curves(measures.first { $0.name == name }?.heading ?? name, lines: lines)
+        }
+        return """
+            <h3>Cost against size</h3><p class="hint">The size is in stored URLs, on a logarithmic axis.</p>
+            <div class="cards">\(each: plots)</div>
+            """
     }
 
     /// The per-second plots. With several series, all but each one's first measure are collapsed.

@@ -57,6 +57,12 @@ struct SavedResult: Codable {
 
     var wasBusy: Bool { busyBefore > 0.25 }
 
+    /// The series that record the size of a crawl's state, from the smallest to the largest.
+    var seriesBySize: [(urls: Double, series: Series)] {
+        series.map { (urls: $0.median(.storedURLs) ?? 0, series: $0) }.filter { $0.urls >= 1 }
+            .sorted { $0.urls < $1.urls }
+    }
+
     /// Reasons to distrust the figures.
     var caveats: [String] {
         var caveats: [String] = []

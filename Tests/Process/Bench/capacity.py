@@ -56,6 +56,7 @@ def test_default_command_needs_no_other_program_and_ignores_settings(lab: Lab) -
         ("3", "Markdown"),
     ]
     assert "Limit: " in done.stdout
+    assert "The estimates assume an empty store" in done.stdout
     assert [path.name for path in lab.directory.iterdir()] == ["a.json"]
     result = saved(lab, "a.json")
     assert result["versions"]["mocra"] in lab.mocra("--version").stdout
