@@ -1,5 +1,11 @@
 // State machines take the time as an argument. Only their drivers read the clock.
+#if canImport(Glibc)
 internal import Glibc
+#elseif canImport(Musl)
+internal import Musl
+#else
+internal import Darwin
+#endif
 
 /// A point on CLOCK_MONOTONIC.
 /// - Units: nanoseconds since an arbitrary start, the same for all threads of the machine.

@@ -1,4 +1,8 @@
+#if canImport(FoundationEssentials)
 import FoundationEssentials
+#else
+import Foundation
+#endif
 
 extension Date {
     /// The Unix time of 2001-01-01, from which `Date` counts.
@@ -6,9 +10,10 @@ extension Date {
 
     /// Reads a timestamp, a number of seconds since 1970, or an RFC 3339 string.
     @_lifetime(reader: copy reader)
-    init(reading reader: inout MessagePackReader) throws {
+    init(reading reader: inout MessagePackReader, allowsNumbers: Bool) throws {
         switch try reader.peek() {
         case .integer, .float:
+            guard allowsNumbers else { throw MessagePackValueError.numericDate }
             let seconds = try reader.readDouble()
             guard seconds.isFinite else { throw MessagePackValueError("the date is not finite") }
             self.init(timeIntervalSince1970: seconds)
@@ -26,6 +31,17 @@ extension Date {
         // Subtracting before adding the fraction keeps all of the `Double`'s precision.
         let seconds = Double(moment.seconds) - Double(Self.referenceSeconds)
         self.init(timeIntervalSinceReferenceDate: seconds + Double(moment.nanoseconds) / 1e9)
+    }
+
+    func rfc3339() throws(MessagePackValueError) -> String {
+        let moment = try timestamp()
+        // Foundation uses the Julian calendar for earlier years.
+        guard -12_212_553_600..<253_402_300_800 ~= moment.seconds else {
+            throw MessagePackValueError("a date in text must be in the years 1583 to 9999")
+        }
+        let whole = Date(timeIntervalSince1970: Double(moment.seconds)).ISO8601Format()
+        guard moment.nanoseconds != 0 else { return whole }
+        return "\(whole.dropLast()).\(String(moment.nanoseconds + 1_000_000_000).dropFirst())Z"
     }
 
     /// The roundest timestamp that reads back as this date, or else the nearest one.

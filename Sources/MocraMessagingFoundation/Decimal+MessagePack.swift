@@ -1,4 +1,8 @@
+#if canImport(FoundationEssentials)
 import FoundationEssentials
+#else
+import Foundation
+#endif
 
 extension Decimal {
     /// Reads a string such as "-1.25" or "1E+3", an integer, or a float by its shortest decimal form.

@@ -1,12 +1,50 @@
+#if canImport(FoundationEssentials)
 import FoundationEssentials
+#else
+import Foundation
+#endif
 
 /// The encodings of Foundation's types in the interoperable mode.
-struct FoundationTypes: MessagePackForeignTypes {
-    let uuids: MessagePackMode.UUIDForm
+final class FoundationTypes: MessagePackForeignTypes {
+    private let uuids: MessagePackMode.UUIDForm
+    private let isSerde: Bool
+
+    init(uuids: MessagePackMode.UUIDForm, isSerde: Bool = false) {
+        self.uuids = uuids
+        self.isSerde = isSerde
+    }
+
+    func handles(_ type: Any.Type) -> Bool {
+        type == Date.self || type == Data.self || type == URL.self || type == UUID.self
+            || type == Decimal.self
+    }
+
+    func date(in wrapper: Any, seconds: Double) -> (any Encodable)? {
+        // The search is breadth-first and bounded, since a wrapper may also refer to a large graph.
+        var values = [wrapper]
+        var index = 0
+        while index < values.count {
+            if type(of: values[index]) != Date.self {
+                values += Mirror(reflecting: values[index]).children.prefix(32 - values.count).map(\.value)
+            } else if let date = values[index] as? Date, date.timeIntervalSinceReferenceDate == seconds {
+                return date
+            }
+            index += 1
+        }
+        return nil
+    }
+
+    func dateSeconds(_ reader: inout MessagePackReader) -> Double? {
+        try? Date(reading: &reader, allowsNumbers: false).timeIntervalSinceReferenceDate
+    }
 
     func scalar<Value>(for value: Value) throws(MessagePackValueError) -> MessagePackScalar? {
-        if let date = exactCast(value, to: Date.self) { return .timestamp(try date.timestamp()) }
-        if let data = exactCast(value, to: Data.self) { return .binary(DataBytes(data: data)) }
+        if let date = exactCast(value, to: Date.self) {
+            return isSerde ? .string(try date.rfc3339()) : .timestamp(try date.timestamp())
+        }
+        if let data = exactCast(value, to: Data.self) {
+            return isSerde ? nil : .binary(DataBytes(data: data))
+        }
         if let url = exactCast(value, to: URL.self) { return .string(url.absoluteString) }
         if let number = exactCast(value, to: Decimal.self) { return .string(number.description) }
         guard let uuid = exactCast(value, to: UUID.self) else { return nil }
@@ -14,8 +52,13 @@ struct FoundationTypes: MessagePackForeignTypes {
     }
 
     @_lifetime(reader: copy reader)
-    func read<Value>(_ type: Value.Type, from reader: inout MessagePackReader) throws -> Value? {
-        if type == Date.self { return exactCast(try Date(reading: &reader), to: type) }
+    func read<Value>(_ type: Value.Type, from reader: inout MessagePackReader, _ settings: MessagePackDecoder)
+        throws -> Value?
+    {
+        if type == Date.self {
+            return exactCast(
+                try Date(reading: &reader, allowsNumbers: settings.readsDatesFromNumbers), to: type)
+        }
         if type == UUID.self { return exactCast(try UUID(reading: &reader), to: type) }
         if type == Decimal.self { return exactCast(try Decimal(reading: &reader), to: type) }
         if type == URL.self {

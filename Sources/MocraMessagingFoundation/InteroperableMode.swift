@@ -1,4 +1,8 @@
+#if canImport(FoundationEssentials)
 public import FoundationEssentials
+#else
+public import Foundation
+#endif
 
 extension MessagePackMode {
     /// How the interoperable mode writes a `UUID`. It reads both forms.
@@ -18,6 +22,14 @@ extension MessagePackMode {
     /// The interoperable mode, with a choice of how to write a `UUID`.
     public static func interoperable(uuids: UUIDForm) -> MessagePackMode {
         MessagePackMode(foreignTypes: FoundationTypes(uuids: uuids))
+    }
+
+    /// The interoperable mode with the default forms of Rust's serde.
+    ///
+    /// `Date` is RFC 3339 text as in chrono, `UUID` a binary, and `Duration` seconds and nanoseconds. `Data`
+    /// and `[UInt8]` are arrays of numbers, and every dictionary is a map.
+    public static var serde: MessagePackMode {
+        MessagePackMode(foreignTypes: FoundationTypes(uuids: .binary, isSerde: true), isSerde: true)
     }
 }
 

@@ -90,7 +90,10 @@ public struct Envelope: Sendable, Hashable {
     public var trace: TraceContext?
     /// What it carries.
     public var payload: EnvelopePayload
+}
 
+// In an extension, so that decoding keeps the memberwise initializer, which copies nothing.
+extension Envelope {
     /// Creates an envelope with default values for the other fields.
     public init(
         _ kind: EnvelopeKind, namespace: String, module: String, node: String, id: UUIDv7, created: UInt64,

@@ -248,20 +248,15 @@ extension Envelope {
             case .blob: .blob(ContentHash(checked: view.payload), byteCount: view.payloadByteCount)
             }
         self.init(
-            view.kind, namespace: String(checked: view.namespace), module: String(checked: view.module),
-            node: String(checked: view.node), id: view.id, created: view.created, payload: payload)
-        priority = view.priority
-        notBefore = view.notBefore
-        if !view.account.isEmpty { account = String(checked: view.account) }
-        if !view.platform.isEmpty { platform = String(checked: view.platform) }
-        run = view.run
-        moduleVersion = view.moduleVersion
-        profileVersion = view.profileVersion
-        configurationVersion = view.configurationVersion
-        attempt = view.attempt
-        if !view.trace.isEmpty {
-            trace = TraceContext(stored: view.trace, state: String(checked: view.traceState))
-        }
+            kind: view.kind, priority: view.priority, notBefore: view.notBefore,
+            namespace: String(checked: view.namespace), module: String(checked: view.module),
+            node: String(checked: view.node), account: String(checked: view.account),
+            platform: String(checked: view.platform), id: view.id, run: view.run,
+            moduleVersion: view.moduleVersion, profileVersion: view.profileVersion,
+            configurationVersion: view.configurationVersion, attempt: view.attempt, created: view.created,
+            trace: view.trace.isEmpty
+                ? nil : TraceContext(stored: view.trace, state: String(checked: view.traceState)),
+            payload: payload)
     }
 }
 
@@ -314,12 +309,5 @@ extension ContentHash {
             preconditionFailure("a SHA-256 has 32 bytes")
         }
         self = hash
-    }
-}
-
-extension String {
-    /// A copy of bytes that were found to be UTF-8.
-    init(checked utf8: Span<UInt8>) {
-        self = unsafe utf8.withUnsafeBufferPointer { unsafe String(decoding: $0, as: UTF8.self) }
     }
 }

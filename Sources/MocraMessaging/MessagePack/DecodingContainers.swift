@@ -2,34 +2,44 @@
 
 struct KeyedDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
     let decoder: ValueDecoder
-    let fields: FieldIndex
 
     var codingPath: [any CodingKey] { decoder.codingPath }
 
     var allKeys: [Key] {
-        if fields.isPositional {
+        if decoder.fields.isPositional {
             let text = "a type that lists its keys needs a map, but found an array"
-            decoder.source.failure = .typeMismatch(
+            decoder.source.failure = DecodingError.typeMismatch(
                 [String: Any].self, .init(codingPath: codingPath, debugDescription: text))
         }
-        return fields.keys()
+        do {
+            return try decoder.fields.keys(in: decoder.source)
+        } catch {
+            decoder.source.failure = DecodingError(error, decoding: Key.self, at: codingPath)
+            return []
+        }
     }
 
     func contains(_ key: Key) -> Bool {
-        guard let index = fields.find(key) else { return false }
+        guard let index = decoder.fields.find(key, in: decoder.source) else { return false }
         // An array has nil in the place of an absent field.
-        return !fields.isPositional || !decoder.source.isNil(index)
-    }
-
-    private func place(_ key: some CodingKey) throws -> Int {
-        if let index = fields.find(key) { return index }
-        let kind = fields.isPositional ? "array" : "map"
-        let text = "the \(kind) at byte \(decoder.offset) has no key \(key.stringValue)"
-        throw DecodingError.keyNotFound(key, .init(codingPath: codingPath, debugDescription: text))
+        return !decoder.fields.isPositional || !decoder.source.isNil(index)
     }
 
     @inline(__always)
-    private func scalar<Value: ScalarDecodable>(_ key: Key) throws -> Value {
+    private func place(_ key: some CodingKey) throws -> Int {
+        if let index = decoder.fields.find(key, in: decoder.source) { return index }
+        throw missing(key)
+    }
+
+    @inline(never)
+    private func missing(_ key: some CodingKey) -> any Error {
+        let kind = decoder.fields.isPositional ? "array" : "map"
+        let text = "the \(kind) at byte \(decoder.offset) has no key \(key.stringValue)"
+        return DecodingError.keyNotFound(key, .init(codingPath: codingPath, debugDescription: text))
+    }
+
+    @inline(__always)
+    private func scalar<Value: MessagePackCodable>(_ key: Key) throws -> Value {
         try decoder.scalar(at: place(key), key)
     }
 
@@ -53,6 +63,37 @@ struct KeyedDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
 
     func decode<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value {
         try decoder.decode(type, at: place(key), key)
+    }
+
+    /// The default `decodeIfPresent` would search for the key three times.
+    private func present(_ key: Key) -> Int? {
+        decoder.fields.find(key, in: decoder.source).flatMap { decoder.source.isNil($0) ? nil : $0 }
+    }
+
+    @inline(__always)
+    private func optional<Value: MessagePackCodable>(_ key: Key) throws -> Value? {
+        guard let index = present(key) else { return nil }
+        return try decoder.scalar(at: index, key) as Value
+    }
+
+    func decodeIfPresent(_ type: Bool.Type, forKey key: Key) throws -> Bool? { try optional(key) }
+    func decodeIfPresent(_ type: String.Type, forKey key: Key) throws -> String? { try optional(key) }
+    func decodeIfPresent(_ type: Double.Type, forKey key: Key) throws -> Double? { try optional(key) }
+    func decodeIfPresent(_ type: Float.Type, forKey key: Key) throws -> Float? { try optional(key) }
+    func decodeIfPresent(_ type: Int.Type, forKey key: Key) throws -> Int? { try optional(key) }
+    func decodeIfPresent(_ type: Int8.Type, forKey key: Key) throws -> Int8? { try optional(key) }
+    func decodeIfPresent(_ type: Int16.Type, forKey key: Key) throws -> Int16? { try optional(key) }
+    func decodeIfPresent(_ type: Int32.Type, forKey key: Key) throws -> Int32? { try optional(key) }
+    func decodeIfPresent(_ type: Int64.Type, forKey key: Key) throws -> Int64? { try optional(key) }
+    func decodeIfPresent(_ type: UInt.Type, forKey key: Key) throws -> UInt? { try optional(key) }
+    func decodeIfPresent(_ type: UInt8.Type, forKey key: Key) throws -> UInt8? { try optional(key) }
+    func decodeIfPresent(_ type: UInt16.Type, forKey key: Key) throws -> UInt16? { try optional(key) }
+    func decodeIfPresent(_ type: UInt32.Type, forKey key: Key) throws -> UInt32? { try optional(key) }
+    func decodeIfPresent(_ type: UInt64.Type, forKey key: Key) throws -> UInt64? { try optional(key) }
+
+    func decodeIfPresent<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value? {
+        guard let index = present(key) else { return nil }
+        return try decoder.decode(type, at: index, key)
     }
 
     func nestedContainer<Inner: CodingKey>(
@@ -101,7 +142,7 @@ struct UnkeyedDecoder: UnkeyedDecodingContainer {
         return value
     }
 
-    private mutating func scalar<Value: ScalarDecodable>() throws -> Value {
+    private mutating func scalar<Value: MessagePackCodable>() throws -> Value {
         try next(Value.self) { try $0.scalar(at: $1, $2) }
     }
 
@@ -150,14 +191,14 @@ struct SingleDecoder: SingleValueDecodingContainer {
 
     var codingPath: [any CodingKey] { decoder.codingPath }
 
-    private func scalar<Value: ScalarDecodable>() throws -> Value {
+    private func scalar<Value: MessagePackCodable>() throws -> Value {
         try decoder.scalar(at: decoder.index, nil)
     }
 
     func decodeNil() -> Bool { decoder.source.isNil(decoder.index) }
     func decode(_ type: Bool.Type) throws -> Bool { try scalar() }
     func decode(_ type: String.Type) throws -> String { try scalar() }
-    func decode(_ type: Double.Type) throws -> Double { try scalar() }
+    func decode(_ type: Double.Type) throws -> Double { try decoder.dateSeconds ?? scalar() }
     func decode(_ type: Float.Type) throws -> Float { try scalar() }
     func decode(_ type: Int.Type) throws -> Int { try scalar() }
     func decode(_ type: Int8.Type) throws -> Int8 { try scalar() }

@@ -1,47 +1,57 @@
-/// The input of one `MessagePackDecoder.decode` call, with an index of its values.
+/// One value of the input, with an index of its contents for Codable's containers.
 final class DecodingSource {
-    struct Value {
+    struct Value: BitwiseCopyable {
         /// The offset of the value's first byte.
         let offset: Int
         /// The index of the value that follows this one and its contents.
         var next: Int
     }
 
-    let bytes: [UInt8]
-    let settings: MessagePackDecoder
+    let input: DecodingInput
     /// Every value in input order, so a container's contents follow it.
-    let values: [Value]
+    let values: Scratch<Value>
     /// An error from `allKeys`, which cannot throw. It is thrown when the type's initializer returns.
-    var failure: DecodingError?
+    var failure: (any Error)?
 
-    /// Checks that `bytes` is exactly one complete value.
-    init(_ bytes: [UInt8], _ settings: MessagePackDecoder) throws(MessagePackError) {
-        var reader = MessagePackReader(bytes.span, limits: settings.limits)
-        var values: [Value] = []
-        values.reserveCapacity(min(bytes.count, 60))
-        // Each open container, with the number of values that are left when it ends.
-        var open: [(index: Int, left: Int)] = []
-        open.reserveCapacity(8)
+    /// Checks that `range` of the input is exactly one complete value.
+    init(_ input: DecodingInput, _ range: Range<Int>) throws(MessagePackError) {
+        let bytes = input.bytes
+        var reader = MessagePackReader(
+            bytes.span.extracting(first: range.upperBound), limits: input.settings.limits)
+        reader.position = range.lowerBound
+        var values = Scratch<Value>()
+        // The innermost open container, with the number of values that are left when it ends.
+        var open = (index: 0, left: -1)
+        var outer: [(index: Int, left: Int)] = []
         var left = 1
         while left > 0 {
-            values.append(Value(offset: reader.offset, next: values.count + 1))
+            values.append(Value(offset: reader.offset, next: values.count &+ 1))
             let count = try reader.skipOne()
-            if count > 0 { open.append((values.count - 1, left - 1)) }
-            left += count - 1
+            left &-= 1
+            if count > 0 {
+                if open.left >= 0 { outer.append(open) }
+                open = (values.count - 1, left)
+                left += count
+            }
             // Each value to come takes a byte at least.
-            if left > bytes.count - reader.offset { throw MessagePackError(.truncated, at: reader.offset) }
-            while let last = open.last, last.left == left {
-                values[last.index].next = values.count
-                open.removeLast()
+            if left > range.upperBound &- reader.offset {
+                throw MessagePackError(.truncated, at: reader.offset)
+            }
+            while open.left == left {
+                values[open.index].next = values.count
+                open = outer.popLast() ?? (0, -1)
             }
         }
         try reader.finish()
-        self.bytes = bytes
-        self.settings = settings
+        self.input = input
         self.values = values
     }
 
+    var bytes: [UInt8] { @inline(__always) _read { yield input.bytes } }
+    var settings: MessagePackDecoder { @inline(__always) _read { yield input.settings } }
+
     func marker(_ index: Int) -> UInt8 { bytes[values[index].offset] }
+    @inline(__always)
     func kind(_ index: Int) -> MessagePackKind { MessagePackKind(marker: marker(index)) }
     func isNil(_ index: Int) -> Bool { marker(index) == MessagePackMarker.nil }
 
@@ -54,16 +64,5 @@ final class DecodingSource {
         var reader = MessagePackReader(bytes.span, limits: settings.limits)
         reader.position = values[index].offset
         return try body(&reader)
-    }
-}
-
-extension DecodingError {
-    init(_ error: MessagePackError, decoding type: Any.Type, at path: [any CodingKey]) {
-        let context = Context(codingPath: path, debugDescription: error.description, underlyingError: error)
-        switch error.kind {
-        case .mismatch(_, .nil): self = .valueNotFound(type, context)
-        case .mismatch: self = .typeMismatch(type, context)
-        default: self = .dataCorrupted(context)
-        }
     }
 }

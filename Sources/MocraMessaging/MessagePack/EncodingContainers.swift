@@ -7,33 +7,49 @@ struct KeyedEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
     var codingPath: [any CodingKey] { encoder.codingPath }
 
     /// Writes the key, and returns the encoder to write its value to.
+    @inline(__always)
     private func slot(_ key: Key) -> ValueEncoder {
-        if encoder.isPositional { return encoder.field(at: key.fieldPosition) }
-        if hasIntegerKeys, let number = key.intValue {
-            encoder.put(number)
-        } else {
-            encoder.put(key.stringValue)
-        }
+        encoder.isPositional || hasIntegerKeys ? numberedSlot(key) : namedSlot(key)
+    }
+
+    @inline(__always)
+    private func namedSlot(_ key: Key) -> ValueEncoder {
+        encoder.put(key.stringValue)
         return encoder.nextElement()
     }
 
+    @inline(never)
+    private func numberedSlot(_ key: Key) -> ValueEncoder {
+        let number = hasIntegerKeys ? key.intValue : nil
+        if encoder.isPositional { return encoder.field(at: number ?? key.fieldPosition) }
+        guard let number else { return namedSlot(key) }
+        encoder.put(number)
+        return encoder.nextElement()
+    }
+
+    /// Like `slot`, but the usual branch need not retain the encoder.
+    @inline(__always)
+    private func field(_ key: Key, _ write: (ValueEncoder) -> Void) {
+        if encoder.isPositional || hasIntegerKeys { write(numberedSlot(key)) } else { write(namedSlot(key)) }
+    }
+
     func encodeNil(forKey key: Key) { slot(key).putNil() }
-    func encode(_ value: Bool, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: String, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: Double, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: Float, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: Int, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: Int8, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: Int16, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: Int32, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: Int64, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: Int128, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: UInt, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: UInt8, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: UInt16, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: UInt32, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: UInt64, forKey key: Key) { slot(key).put(value) }
-    func encode(_ value: UInt128, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: Bool, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: String, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: Double, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: Float, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: Int, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: Int8, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: Int16, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: Int32, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: Int64, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: Int128, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: UInt, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: UInt8, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: UInt16, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: UInt32, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: UInt64, forKey key: Key) { field(key) { $0.put(value) } }
+    func encode(_ value: UInt128, forKey key: Key) { field(key) { $0.put(value) } }
     func encode(_ value: some Encodable, forKey key: Key) throws { try slot(key).encode(value, at: key) }
 
     /// A map omits an absent value, but an array needs all its fields.
@@ -42,52 +58,52 @@ struct KeyedEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
     }
 
     func encodeIfPresent(_ value: Bool?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: String?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: Double?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: Float?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: Int?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: Int8?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: Int16?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: Int32?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: Int64?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: Int128?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: UInt?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: UInt8?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: UInt16?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: UInt32?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: UInt64?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
     func encodeIfPresent(_ value: UInt128?, forKey key: Key) {
-        if let value { slot(key).put(value) } else { omit(key) }
+        if let value { field(key) { $0.put(value) } } else { omit(key) }
     }
 
     func encodeIfPresent(_ value: (some Encodable)?, forKey key: Key) throws {
@@ -98,11 +114,11 @@ struct KeyedEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
         keyedBy type: Inner.Type, forKey key: Key
     ) -> KeyedEncodingContainer<Inner> {
         encoder.keepMapIfEmpty()
-        return slot(key).inner(key).container(keyedBy: type)
+        return encoder.nested(.map, key) { slot(key).inner(key) }.container(keyedBy: type)
     }
 
     func nestedUnkeyedContainer(forKey key: Key) -> any UnkeyedEncodingContainer {
-        slot(key).inner(key).unkeyedContainer()
+        encoder.nested(.array, key) { slot(key).inner(key) }.unkeyedContainer()
     }
 
     func superEncoder() -> any Encoder {
@@ -167,7 +183,10 @@ struct SingleEncoder: SingleValueEncodingContainer {
     func encodeNil() { only().putNil() }
     func encode(_ value: Bool) { only().put(value) }
     func encode(_ value: String) { only().put(value) }
-    func encode(_ value: Double) { only().put(value) }
+    func encode(_ value: Double) {
+        only().put(value)
+        encoder.onlyNumber = value
+    }
     func encode(_ value: Float) { only().put(value) }
     func encode(_ value: Int) { only().put(value) }
     func encode(_ value: Int8) { only().put(value) }

@@ -1,7 +1,7 @@
 /// Finds the value of a coding key in a map, or in an array that holds a struct's fields.
 ///
 /// Strings are compared as bytes, because `String` treats equivalent forms as equal.
-final class FieldIndex {
+struct FieldIndex {
     private enum MapKey: Hashable {
         case text([UInt8])
         case integer(Int)
@@ -10,56 +10,81 @@ final class FieldIndex {
     /// Up to this many string keys, a linear search is faster than hashing.
     private static var searchedCountMax: Int { 64 }
 
-    let isPositional: Bool
-    private let source: DecodingSource
+    private(set) var isPositional = false
     /// The indices in `source` of the first key or field, and of the value after the container.
-    private let first: Int
-    private let end: Int
+    private var first = 0
+    private var end = 0
     /// Where the last search ended, and that field's position. Types usually ask in the input's order.
-    private var cursor: Int
+    private var cursor = 0
     private var cursorPosition = 0
     /// The index of each key's value, if the map is not searched linearly.
     private var hashed: [MapKey: Int]?
 
+    init() {}
+
     /// Checks that a map's keys are distinct, and that those that are strings are UTF-8.
     init(_ source: DecodingSource, at index: Int, count: Int, isPositional: Bool) throws(MessagePackError) {
-        self.source = source
         self.isPositional = isPositional
         first = index + 1
         end = source.values[index].next
         cursor = first
         guard !isPositional else { return }
-        if count <= Self.searchedCountMax, try hasDistinctStringKeys() { return }
-        hashed = try hashKeys(count: count)
+        if count <= Self.searchedCountMax, hasDistinctStringKeys(in: source) { return }
+        hashed = try hashKeys(count: count, in: source)
     }
 
     /// The index in `source` of the key's value.
-    func find<Key: CodingKey>(_ key: Key) -> Int? {
-        if isPositional { return Key.hasFieldPositions ? find(position: key.fieldPosition) : nil }
+    @inline(__always)
+    mutating func find(_ key: some CodingKey, in source: DecodingSource) -> Int? {
+        guard !isPositional, hashed == nil else { return findIndexed(key, in: source) }
         var name = key.stringValue
-        guard let hashed else { return name.withUTF8 { unsafe find(name: $0.span) } }
+        return name.withUTF8 { unsafe find(name: $0.span, in: source) }
+    }
+
+    @inline(never)
+    private mutating func findIndexed<Key: CodingKey>(_ key: Key, in source: DecodingSource) -> Int? {
+        guard let hashed else {
+            guard Key.hasFieldPositions else { return nil }
+            let position = (source.settings.usesFieldNumbers ? key.intValue : nil) ?? key.fieldPosition
+            return position < 0 ? nil : find(position: position, in: source)
+        }
+        let name = key.stringValue
         if let index = hashed[.text(Array(name.utf8))] { return index }
         return (key.intValue ?? Int(name)).flatMap { hashed[.integer($0)] }
     }
 
-    func keys<Key: CodingKey>() -> [Key] {
+    /// A fixed list of keys ignores unknown ones. With any other type, throws if an entry would be lost.
+    func keys<Key: CodingKey>(in source: DecodingSource) throws(MessagePackError) -> [Key] {
         var keys: [Key] = []
+        var names: Set<String> = []
         var index = isPositional ? end : first
         while index < end {
-            let key: Key? = source.read(index) { reader in
-                if let name = try? reader.readString() { return Key(stringValue: name) }
-                guard source.kind(index) == .integer else { return nil }
-                return (try? reader.readInteger()).flatMap(Key.init(intValue:))
+            defer { index = nextKey(index, in: source) }
+            do throws(MessagePackError) {
+                let key = try source.read(index) { (reader) throws(MessagePackError) -> Key? in
+                    guard source.kind(index) == .integer else {
+                        return Key(stringValue: try reader.readString())
+                    }
+                    let number: Int = try reader.readInteger()
+                    return Key(intValue: number) ?? Key(stringValue: String(number))
+                }
+                guard let key else { continue }
+                keys.append(key)
+                if !Key.hasFieldPositions, !names.insert(key.stringValue).inserted {
+                    throw MessagePackError(.duplicateKey, at: source.values[index].offset)
+                }
+            } catch {
+                if !Key.hasFieldPositions { throw error }
             }
-            if let key { keys.append(key) }
-            index = nextKey(index)
         }
         return keys
     }
 
-    private func nextKey(_ index: Int) -> Int { source.values[source.values[index].next].next }
+    private func nextKey(_ index: Int, in source: DecodingSource) -> Int {
+        source.values[source.values[index].next].next
+    }
 
-    private func find(position: Int) -> Int? {
+    private mutating func find(position: Int, in source: DecodingSource) -> Int? {
         if position < cursorPosition { (cursor, cursorPosition) = (first, 0) }
         while cursorPosition < position, cursor < end {
             cursor = source.values[cursor].next
@@ -68,35 +93,40 @@ final class FieldIndex {
         return cursor < end ? cursor : nil
     }
 
-    private func find(name: Span<UInt8>) -> Int? {
+    private mutating func find(name: Span<UInt8>, in source: DecodingSource) -> Int? {
         guard first < end else { return nil }
         var index = cursor
         repeat {
-            if isKey(index, name) {
-                cursor = index
-                return index + 1
-            }
+            let candidate = index
             index = source.values[index + 1].next
             if index == end { index = first }
+            if isKey(candidate, name, in: source) {
+                cursor = index
+                return candidate + 1
+            }
         } while index != cursor
         return nil
     }
 
     /// Whether the string key at `index` equals `name`. The key ends where its value starts.
     @inline(__always)
-    private func isKey(_ index: Int, _ name: Span<UInt8>) -> Bool {
+    private func isKey(_ index: Int, _ name: Span<UInt8>, in source: DecodingSource) -> Bool {
         let offset = source.values[index].offset
         let marker = source.bytes[offset]
         let header =
             marker <= MessagePackMarker.stringMax ? 1 : 1 + 1 &<< Int(marker - MessagePackMarker.string8)
         let start = offset + header
         guard source.values[index + 1].offset - start == name.count else { return false }
-        for position in name.indices where source.bytes[start + position] != name[position] { return false }
-        return true
+        return unsafe source.bytes.withUnsafeBufferPointer { bytes in
+            for position in name.indices where unsafe bytes[start &+ position] != name[position] {
+                return false
+            }
+            return true
+        }
     }
 
-    /// Returns false if a key is not a string, or is repeated.
-    private func hasDistinctStringKeys() throws(MessagePackError) -> Bool {
+    /// Returns false if a key is not a valid string, or is repeated.
+    private func hasDistinctStringKeys(in source: DecodingSource) -> Bool {
         let bytes = source.bytes
         var reader = MessagePackReader(bytes.span)
         // One bit for each key's length and last byte, so that most keys need no comparison.
@@ -104,21 +134,22 @@ final class FieldIndex {
         var index = first
         while index < end {
             reader.position = source.values[index].offset
-            guard try reader.peek() == .string else { return false }
-            let name = try reader.readStringBytes()
+            guard let name = try? reader.readUncheckedStringBytes(),
+                String(shortASCII: name) != nil || isUTF8(name)
+            else { return false }
             let bit: UInt64 = 1 &<< UInt64(name.isEmpty ? 0 : name.count &* 11 &+ Int(name[name.count - 1]))
             var earlier = seen & bit == 0 ? index : first
             while earlier < index {
-                if isKey(earlier, name) { return false }
-                earlier = nextKey(earlier)
+                if isKey(earlier, name, in: source) { return false }
+                earlier = nextKey(earlier, in: source)
             }
             seen |= bit
-            index = nextKey(index)
+            index = nextKey(index, in: source)
         }
         return true
     }
 
-    private func hashKeys(count: Int) throws(MessagePackError) -> [MapKey: Int] {
+    private func hashKeys(count: Int, in source: DecodingSource) throws(MessagePackError) -> [MapKey: Int] {
         var places = [MapKey: Int](minimumCapacity: count)
         var index = first
         while index < end {
@@ -133,7 +164,7 @@ final class FieldIndex {
             if let key, places.updateValue(index + 1, forKey: key) != nil {
                 throw MessagePackError(.duplicateKey, at: source.values[index].offset)
             }
-            index = nextKey(index)
+            index = nextKey(index, in: source)
         }
         return places
     }

@@ -7,20 +7,42 @@ public struct MessagePackMode: Sendable {
     public static var standard: MessagePackMode { MessagePackMode(foreignTypes: nil) }
 
     let foreignTypes: (any MessagePackForeignTypes)?
+    /// Whether bytes, durations and dictionaries take the forms of Rust's serde.
+    let isSerde: Bool
 
     var isInteroperable: Bool { foreignTypes != nil }
 
-    package init(foreignTypes: (any MessagePackForeignTypes)?) {
+    package init(foreignTypes: (any MessagePackForeignTypes)?, isSerde: Bool = false) {
         self.foreignTypes = foreignTypes
+        self.isSerde = isSerde
+    }
+
+    func foreignScalar<Value>(for value: Value) throws -> MessagePackScalar? {
+        do {
+            return try foreignTypes?.scalar(for: value)
+        } catch {
+            throw unencodable(Value.self, error.reason)
+        }
     }
 }
 
-/// Encodes and decodes types that this module cannot name. Both methods return nil for any other type.
-package protocol MessagePackForeignTypes: Sendable {
+/// Encodes and decodes types that this module cannot name.
+package protocol MessagePackForeignTypes: AnyObject, Sendable {
+    func handles(_ type: Any.Type) -> Bool
+
+    /// Returns nil if the value's own conformance applies, as does `read`.
     func scalar<Value>(for value: Value) throws(MessagePackValueError) -> MessagePackScalar?
 
     /// Throws `MessagePackError` or `MessagePackValueError`.
-    func read<Value>(_ type: Value.Type, from reader: inout MessagePackReader) throws -> Value?
+    func read<Value>(
+        _ type: Value.Type, from reader: inout MessagePackReader, _ settings: MessagePackDecoder
+    ) throws -> Value?
+
+    /// The date among a wrapper's properties whose own Codable form is `seconds`.
+    func date(in wrapper: Any, seconds: Double) -> (any Encodable)?
+
+    /// The Codable form of the date that the reader is at, if it is at one.
+    func dateSeconds(_ reader: inout MessagePackReader) -> Double?
 }
 
 /// The encoding of a foreign type's value.
@@ -42,6 +64,8 @@ package protocol MessagePackBytes {
 /// coding path.
 package struct MessagePackValueError: Error {
     let reason: String
+
+    package static var numericDate: Self { Self("the date is a number, and readsDatesFromNumbers is off") }
 
     package init(_ reason: String) {
         self.reason = reason

@@ -71,14 +71,15 @@ extension MessagePackReader {
     }
 
     /// Reads a string's bytes without validating them as UTF-8.
-    @inlinable
+    @inlinable @inline(__always)
     @_lifetime(copy self)
     @_lifetime(self: copy self)
     package mutating func readUncheckedStringBytes() throws(MessagePackError) -> Span<UInt8> {
         let found = try marker()
-        switch found {
-        case MessagePackMarker.stringMin...MessagePackMarker.stringMax:
+        if found & 0xe0 == MessagePackMarker.stringMin {
             return try take(header: 1, length: Int(found & 0x1f))
+        }
+        switch found {
         case MessagePackMarker.string8: return try take(header: 2, length: Int(try word(UInt8.self)))
         case MessagePackMarker.string16: return try take(header: 3, length: Int(try word(UInt16.self)))
         case MessagePackMarker.string32: return try take(header: 5, length: Int(try word(UInt32.self)))
@@ -117,7 +118,7 @@ extension MessagePackReader {
 
     /// The length of an extension's header, including its type, and of its data. Only the header is
     /// bounds-checked.
-    @inlinable
+    @inlinable @inline(__always)
     func extensionHeader() throws(MessagePackError) -> (header: Int, length: Int) {
         let found = try marker()
         let header: Int
@@ -134,20 +135,58 @@ extension MessagePackReader {
         return (header, length)
     }
 
+    /// The size of the next scalar or container header, and the number of nested values that follow it.
+    /// Checks the limits, but needs only the header to be within the input.
+    @inline(__always)
+    func extent() throws(MessagePackError) -> (bytes: Int, values: Int) {
+        typealias Marker = MessagePackMarker
+        let found = try marker()
+        if found <= Marker.positiveMax || found >= Marker.negativeMin { return (1, 0) }
+        if found < Marker.nil {
+            if found >= Marker.stringMin { return try extent(header: 1, length: Int(found & 0x1f)) }
+            return try extent(header: 1, count: Int(found & 0x0f), each: found < Marker.arrayMin ? 2 : 1)
+        }
+        switch found {
+        case Marker.nil, Marker.false, Marker.true: return (1, 0)
+        case Marker.unsigned8, Marker.signed8: return (2, 0)
+        case Marker.unsigned16, Marker.signed16: return (3, 0)
+        case Marker.unsigned32, Marker.signed32, Marker.float32: return (5, 0)
+        case Marker.unsigned64, Marker.signed64, Marker.float64: return (9, 0)
+        case Marker.string8, Marker.binary8: return try extent(header: 2, length: Int(word(UInt8.self)))
+        case Marker.string16, Marker.binary16: return try extent(header: 3, length: Int(word(UInt16.self)))
+        case Marker.string32, Marker.binary32: return try extent(header: 5, length: Int(word(UInt32.self)))
+        case Marker.array16: return try extent(header: 3, count: Int(word(UInt16.self)), each: 1)
+        case Marker.array32: return try extent(header: 5, count: Int(word(UInt32.self)), each: 1)
+        case Marker.map16: return try extent(header: 3, count: Int(word(UInt16.self)), each: 2)
+        case Marker.map32: return try extent(header: 5, count: Int(word(UInt32.self)), each: 2)
+        case Marker.reserved: throw MessagePackError(.reserved, at: position)
+        default:
+            let (header, length) = try extensionHeader()
+            return try extent(header: header, length: length)
+        }
+    }
+
+    @inline(__always)
+    private func extent(header: Int, length: Int) throws(MessagePackError) -> (Int, Int) {
+        guard length <= limits.lengthBytesMax else { throw MessagePackError(.tooLong, at: position) }
+        return (header + length, 0)
+    }
+
+    @inline(__always)
+    private func extent(header: Int, count: Int, each: Int) throws(MessagePackError) -> (Int, Int) {
+        guard count <= limits.countMax else { throw MessagePackError(.tooMany, at: position) }
+        return (header, count * each)
+    }
+
     /// Skips a scalar or a container's header. Returns the number of nested values that follow.
+    @inline(__always)
     @_lifetime(self: copy self)
     mutating func skipOne() throws(MessagePackError) -> Int {
-        let found = try marker()
-        switch MessagePackKind(marker: found) {
-        case .nil, .boolean: position += 1
-        case .integer, .float: _ = try readNumber(found)
-        case .string: _ = try readUncheckedStringBytes()
-        case .binary: _ = try readBinary()
-        case .extension: _ = try readExtensionBytes()
-        case .array: return try readArrayHeader()
-        case .map: return try readMapHeader() * 2
-        case .reserved: throw MessagePackError(.reserved, at: position)
+        let (bytes, values) = try extent()
+        guard bytes &+ values <= input.count &- position else {
+            throw MessagePackError(.truncated, at: position)
         }
-        return 0
+        position &+= bytes
+        return values
     }
 }

@@ -17,6 +17,7 @@
 /// Errors: malformed input throws `MessagePackError`. Reading any input takes time linear in its length.
 ///
 /// Source: msgpack/spec.md.
+@safe
 public struct MessagePackReader: ~Escapable {
     @usableFromInline package let input: Span<UInt8>
     /// The byte offset of the next value.
@@ -24,6 +25,10 @@ public struct MessagePackReader: ~Escapable {
     @usableFromInline package var position = 0
     /// The limits on the input.
     public let limits: MessagePackLimits
+    /// The number of containers that `decode` is inside.
+    @usableFromInline var depth = 0
+    /// Set if a `MessagePackDecoder` made this reader, which cannot outlive that call.
+    @usableFromInline var context: UnsafePointer<DecodingInput>?
 
     /// Reads from the first byte of `input` on.
     @inlinable
@@ -143,7 +148,13 @@ public struct MessagePackReader: ~Escapable {
     @inlinable
     @_lifetime(self: copy self)
     public mutating func readString() throws(MessagePackError) -> String {
-        let bytes = try readStringBytes()
+        let start = position
+        let bytes = try readUncheckedStringBytes()
+        if let short = String(shortASCII: bytes) { return short }
+        guard isUTF8(bytes) else {
+            position = start
+            throw MessagePackError(.invalidUTF8, at: start)
+        }
         return unsafe bytes.withUnsafeBufferPointer { buffer in
             // This validates again, which is cheap compared with the allocation.
             unsafe String(decoding: buffer, as: UTF8.self)
@@ -229,7 +240,7 @@ public struct MessagePackReader: ~Escapable {
     }
 
     /// Reads a map header and returns the number of key-value pairs.
-    @inlinable
+    @inlinable @inline(__always)
     @_lifetime(self: copy self)
     public mutating func readMapHeader() throws(MessagePackError) -> Int {
         let found = try marker()

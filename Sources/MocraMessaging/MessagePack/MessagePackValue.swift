@@ -58,7 +58,7 @@ extension MessagePackReader {
     public mutating func readValue() throws(MessagePackError) -> MessagePackValue {
         let start = position
         do throws(MessagePackError) {
-            return try readValue(depth: 0)
+            return try readValue(depth: depth)
         } catch {
             position = start
             throw error

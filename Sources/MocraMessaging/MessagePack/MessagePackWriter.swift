@@ -20,8 +20,10 @@
 /// Source: msgpack/spec.md.
 @safe
 public struct MessagePackWriter: ~Copyable, ~Escapable {
-    @usableFromInline let base: UnsafeMutableRawPointer
-    @usableFromInline let capacity: Int
+    @usableFromInline var base: UnsafeMutableRawPointer
+    @usableFromInline var capacity: Int
+    /// Set if a `MessagePackEncoder` made this writer, whose buffer then grows.
+    @usableFromInline var output: UnsafeMutablePointer<EncodingOutput>?
     /// How many bytes the values so far take, whether the buffer held them or not.
     @inlinable public var count: Int { used }
     @usableFromInline var used = 0
@@ -92,6 +94,28 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
     @inlinable @inline(__always)
     @_lifetime(self: copy self)
     public mutating func write(_ value: String) {
+        guard let (low, high) = value.shortWords, case let length = Int(high >> 56 & 0x0f), length >= 4,
+            capacity &- used > length
+        else { return writeCopy(of: value) }
+        // Two overlapping stores from the string's registers, which touch no byte after it.
+        let start = unsafe base + used + 1
+        used &+= 1 &+ length
+        unsafe (start - 1).storeBytes(of: MessagePackMarker.stringMin | UInt8(length), as: UInt8.self)
+        if length > 8 {
+            let shift = UInt64(8 &* (length &- 8))
+            unsafe start.storeBytes(of: low, as: UInt64.self)
+            unsafe (start + length - 8).storeBytes(
+                of: low &>> shift | high &<< (64 &- shift), as: UInt64.self)
+        } else {
+            let last = UInt32(truncatingIfNeeded: low &>> UInt64(8 &* (length &- 4)))
+            unsafe start.storeBytes(of: UInt32(truncatingIfNeeded: low), as: UInt32.self)
+            unsafe (start + length - 4).storeBytes(of: last, as: UInt32.self)
+        }
+    }
+
+    @inlinable
+    @_lifetime(self: copy self)
+    mutating func writeCopy(of value: String) {
         let written: Void? = unsafe value.utf8.withContiguousStorageIfAvailable {
             unsafe writeString(Span(_unsafeElements: $0))
         }
@@ -106,6 +130,19 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
     @inlinable @inline(__always)
     @_lifetime(self: copy self)
     public mutating func writeString(_ utf8: Span<UInt8>) {
+        let length = utf8.count
+        guard length > 0, length < 32, capacity &- used > length else { return writeAnyString(utf8) }
+        let start = unsafe base + used
+        used &+= 1 &+ length
+        unsafe start.storeBytes(of: MessagePackMarker.stringMin | UInt8(length), as: UInt8.self)
+        unsafe utf8.withUnsafeBufferPointer {
+            unsafe (start + 1).copyMemory(from: $0.baseAddress!, byteCount: length)
+        }
+    }
+
+    @inlinable
+    @_lifetime(self: copy self)
+    mutating func writeAnyString(_ utf8: Span<UInt8>) {
         writeStringHeader(byteCount: utf8.count)
         append(utf8)
     }
@@ -225,7 +262,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
     @_lifetime(self: copy self)
     public mutating func append(_ bytes: Span<UInt8>) {
         let length = bytes.count
-        if length > 0, capacity - used >= length {
+        if length > 0, reserve(length) {
             unsafe bytes.withUnsafeBufferPointer {
                 unsafe (base + used).copyMemory(from: UnsafeRawPointer($0.baseAddress!), byteCount: length)
             }
@@ -237,6 +274,15 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
 // MARK: Integers and raw output
 
 extension MessagePackWriter {
+    /// Whether `length` more bytes fit, after growing the buffer if it can.
+    @inlinable @inline(__always)
+    mutating func reserve(_ length: Int) -> Bool {
+        if _fastPath(capacity &- used >= length) { return true }
+        guard let output = unsafe output else { return false }
+        unsafe (base, capacity) = output.pointee.grow(by: length, used: used)
+        return true
+    }
+
     @inlinable
     @_lifetime(self: copy self)
     package mutating func writeUnsigned(_ value: UInt64) {
@@ -272,7 +318,7 @@ extension MessagePackWriter {
     @inlinable
     @_lifetime(self: copy self)
     package mutating func put(_ byte: UInt8) {
-        if used < capacity { unsafe base.storeBytes(of: byte, toByteOffset: used, as: UInt8.self) }
+        if reserve(1) { unsafe base.storeBytes(of: byte, toByteOffset: used, as: UInt8.self) }
         used += 1
     }
 
@@ -280,7 +326,7 @@ extension MessagePackWriter {
     @_lifetime(self: copy self)
     mutating func put<Word: FixedWidthInteger & BitwiseCopyable>(_ marker: UInt8, _ word: Word) {
         let length = 1 + MemoryLayout<Word>.size
-        if capacity - used >= length {
+        if reserve(length) {
             unsafe base.storeBytes(of: marker, toByteOffset: used, as: UInt8.self)
             unsafe base.storeBytes(of: word.bigEndian, toByteOffset: used + 1, as: Word.self)
         }
@@ -291,7 +337,7 @@ extension MessagePackWriter {
     @_lifetime(self: copy self)
     package mutating func append<Word: FixedWidthInteger & BitwiseCopyable>(bigEndian word: Word) {
         let length = MemoryLayout<Word>.size
-        if capacity - used >= length {
+        if reserve(length) {
             unsafe base.storeBytes(of: word.bigEndian, toByteOffset: used, as: Word.self)
         }
         used += length

@@ -1,0 +1,231 @@
+/// The decoder of one value. Scalars need none of their own, and a container's other elements share one.
+///
+/// Methods that take an index and a key read an element, or this value itself if the key is nil.
+final class ValueDecoder: Decoder {
+    let source: DecodingSource
+    /// The value's index in `source`.
+    private(set) var index: Int
+    /// The number of values in an unkeyed container, once it has been requested.
+    private(set) var elementCount = 0
+    var fields = FieldIndex()
+    /// What a request for a `Double` gets in place of a timestamp. See `makeDateWrapper`.
+    private(set) var dateSeconds: Double?
+    private var parent: ValueDecoder?
+    private var key: (any CodingKey)?
+    private let depth: Int
+    /// The type being decoded, or nil for a nested container.
+    private var valueType: Any.Type?
+    /// For an array that is read as a struct: the type of the keys that number its elements.
+    private var fieldKeys: Any.Type?
+    /// The previous element's decoder, if nothing has retained it.
+    private var spare: ValueDecoder?
+
+    init(_ source: DecodingSource, index: Int, depth: Int) {
+        self.source = source
+        self.index = index
+        self.depth = depth
+    }
+
+    var offset: Int { source.values[index].offset }
+    var userInfo: [CodingUserInfoKey: Any] { source.settings.userInfo }
+    var codingPath: [any CodingKey] { sequence(first: self) { $0.parent }.compactMap(\.key).reversed() }
+
+    private func path(_ key: (any CodingKey)?) -> [any CodingKey] { codingPath + (key.map { [$0] } ?? []) }
+
+    func inner(_ index: Int, _ key: consuming any CodingKey) -> ValueDecoder {
+        let decoder = spare.take() ?? ValueDecoder(source, index: index, depth: depth + 1)
+        decoder.index = index
+        decoder.parent = self
+        decoder.key = consume key
+        decoder.fieldKeys = nil
+        return decoder
+    }
+
+    // MARK: Values
+
+    @inline(__always)
+    func scalar<Value: MessagePackCodable>(at index: Int, _ key: @autoclosure () -> (any CodingKey)?) throws
+        -> Value
+    {
+        do {
+            return try source.read(index) { try Value(messagePack: &$0) }
+        } catch {
+            throw located(error, Value.self, under: path(key()))
+        }
+    }
+
+    func decode<Value: Decodable>(
+        _ type: Value.Type, at index: Int, _ key: @autoclosure () -> (any CodingKey)?
+    ) throws -> Value {
+        if source.settings.mode.foreignTypes?.handles(type) == true {
+            return try decodeForeign(type, at: index, key())
+        }
+        guard let direct = DirectTypes.find(type) else { return try make(type, at: index, key()) }
+        do {
+            var offset = source.values[index].offset
+            return try source.input.read(direct, at: &offset, depth: index == self.index ? depth : depth + 1)
+        } catch {
+            throw located(error, type, under: path(key()))
+        }
+    }
+
+    /// Not inlined, because every caller would then look up the metadata of `Value?`.
+    @inline(never)
+    private func decodeForeign<Value: Decodable>(
+        _ type: Value.Type, at index: Int, _ key: @autoclosure () -> (any CodingKey)?
+    ) throws -> Value {
+        do {
+            if let value = try source.read(index, { try $0.readForeign(type, source.settings) }) {
+                return value
+            }
+        } catch {
+            throw located(error, type, under: path(key()))
+        }
+        return try make(type, at: index, key())
+    }
+
+    @inline(__always)
+    private func make<Value: Decodable>(
+        _ type: Value.Type, at index: Int, _ key: consuming (any CodingKey)?
+    ) throws -> Value {
+        guard let key = consume key else { return try make(type) }
+        var decoder = inner(index, key)
+        defer {
+            if isKnownUniquelyReferenced(&decoder) {
+                decoder.parent = nil
+                spare = decoder
+            }
+        }
+        return try decoder.make(type)
+    }
+
+    @inline(__always)
+    private func make<Value: Decodable>(_ type: Value.Type) throws -> Value {
+        switch source.kind(index) {
+        case .extension: try makeDateWrapper(type)
+        case .string where source.settings.mode.isSerde: try makeDateWrapper(type)
+        case .integer, .float:
+            try source.settings.readsDatesFromNumbers ? initialize(type) : makeUnlessDate(type)
+        default: try isDictionary(type) ? makeDictionary(type) : initialize(type)
+        }
+    }
+
+    /// Calls the type's `init(from:)`. On failure it restores the decoder's state, because the caller may try
+    /// another type.
+    private func initialize<Value: Decodable>(_ type: Value.Type) throws -> Value {
+        let outerType = valueType
+        let outerKeys = fieldKeys
+        let outerFailure = source.failure.take()
+        defer { (valueType, source.failure) = (outerType, outerFailure) }
+        valueType = type
+        do {
+            let value = try Value(from: self)
+            if let failure = source.failure { throw failure }
+            return value
+        } catch {
+            fieldKeys = outerKeys
+            throw source.failure ?? error
+        }
+    }
+
+    /// Keys that differ in the input can be equal in Swift, such as "07" and "7" for an `Int`.
+    @inline(never)
+    private func makeDictionary<Value: Decodable>(_ type: Value.Type) throws -> Value {
+        let value = try initialize(type)
+        let valueCount = try source.read(index) { try $0.skipOne() }
+        if let count = (value as? any Collection)?.count, count < valueCount / 2 {
+            throw DecodingError(MessagePackError(.duplicateKey, at: offset), decoding: type, at: codingPath)
+        }
+        return value
+    }
+
+    /// A wrapper that calls `Date(from:)` itself asks only for a `Double`. It gets the timestamp as one, and
+    /// the result stands only if it holds that date.
+    @inline(never)
+    private func makeDateWrapper<Value: Decodable>(_ type: Value.Type) throws -> Value {
+        if dateSeconds == nil, !isOptional(type), let foreign = source.settings.mode.foreignTypes,
+            let seconds = source.read(index, { foreign.dateSeconds(&$0) })
+        {
+            dateSeconds = seconds
+            defer { dateSeconds = nil }
+            if let value = try? initialize(type), foreign.date(in: value, seconds: seconds) != nil {
+                return value
+            }
+        }
+        return try initialize(type)
+    }
+
+    @inline(never)
+    private func makeUnlessDate<Value: Decodable>(_ type: Value.Type) throws -> Value {
+        let value = try initialize(type)
+        guard let seconds = source.read(index, { try? $0.readDouble() }),
+            source.settings.mode.foreignTypes?.date(in: value, seconds: seconds) != nil
+        else { return value }
+        throw corrupted(MessagePackValueError.numericDate.reason, at: offset, path: codingPath)
+    }
+
+    // MARK: Containers
+
+    func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
+        // An enum's keys name its cases, so they have no positions.
+        let isPositional =
+            source.kind(index) == .array && source.settings.readsStructsFromArrays && Key.hasFieldPositions
+            && valueType.flatMap(TypeKind.init) != .enumeration
+        do {
+            let count = try enter(isArray: isPositional)
+            if isPositional { try checkPositions(of: type, count: count) }
+            fields = try FieldIndex(source, at: index, count: count, isPositional: isPositional)
+        } catch {
+            throw located(error, [String: Any].self, under: codingPath)
+        }
+        return KeyedDecodingContainer(KeyedDecoder<Key>(decoder: self))
+    }
+
+    @inline(never)
+    private func checkPositions<Key: CodingKey>(of type: Key.Type, count: Int) throws {
+        // Both types would count their positions from the first element.
+        guard fieldKeys == nil || fieldKeys == type else {
+            let text = "a type that uses two types of keys needs a map, but found an array"
+            throw DecodingError.typeMismatch(
+                [String: Any].self, .init(codingPath: [], debugDescription: text))
+        }
+        fieldKeys = type
+        guard let fieldCount = Key.fieldCount, count > fieldCount else { return }
+        let numbers = (0..<fieldCount).map { Key(fieldPosition: $0).intValue ?? $0 }
+        try source.settings.checkArray(
+            count: count, fieldCount: fieldCount,
+            numberMax: numbers.elementsEqual(0..<fieldCount) ? nil : numbers.max(),
+            isByNumber: source.settings.usesFieldNumbers, at: offset)
+    }
+
+    func unkeyedContainer() throws -> any UnkeyedDecodingContainer {
+        do {
+            let decoder = source.kind(index) == .binary ? try numbers() : self
+            // With most types of keys, a dictionary asks for alternating keys and values, as a map has them.
+            let isMap = source.kind(index) == .map && valueType.map(isDictionary) == true
+            decoder.elementCount = try decoder.enter(isArray: !isMap) * (isMap ? 2 : 1)
+            return UnkeyedDecoder(decoder: decoder)
+        } catch {
+            throw DecodingError(error, decoding: [Any].self, at: codingPath)
+        }
+    }
+
+    func singleValueContainer() -> any SingleValueDecodingContainer { SingleDecoder(decoder: self) }
+
+    private func enter(isArray: Bool) throws(MessagePackError) -> Int {
+        guard depth < source.settings.limits.depthMax else { throw MessagePackError(.tooDeep, at: offset) }
+        return try source.read(index) { (reader) throws(MessagePackError) in
+            try isArray ? reader.readArrayHeader() : reader.readMapHeader()
+        }
+    }
+
+    private func numbers() throws(MessagePackError) -> ValueDecoder {
+        let array = try source.read(index) { (reader) throws(MessagePackError) in
+            try reader.readBinaryAsArray()
+        }
+        let input = DecodingInput(bytes: array, settings: source.settings)
+        let decoder = ValueDecoder(try DecodingSource(input, array.indices), index: 0, depth: depth)
+        decoder.parent = self
+        return decoder
+    }
+}

@@ -1,0 +1,220 @@
+/// The encoder of one value. Scalars need none of their own, and a container's other elements share one.
+final class ValueEncoder: Encoder {
+    let buffer: EncodingBuffer
+    /// The value's first piece in `buffer`.
+    private var head: Int
+    private var parent: ValueEncoder?
+    private var key: (any CodingKey)?
+    /// The previous element's encoder, if nothing has retained it.
+    private var spare: ValueEncoder?
+    /// Set if the whole value is one `Double`, which may have come from a wrapped `Date`.
+    var onlyNumber: Double?
+    /// The last type found to be just a number, so that an array of them is inspected once.
+    private var numberType: Any.Type?
+    /// The value's type, or nil for a nested container.
+    private var valueType: Any.Type?
+    /// For a struct that is written as an array: its keys' type, and the fields that it has passed over.
+    private var fieldKeys: Any.Type?
+    private var skippedFields: [(position: Int, head: Int)] = []
+
+    init(_ buffer: EncodingBuffer, head: Int) {
+        self.buffer = buffer
+        self.head = head
+    }
+
+    var shape: EncodingBuffer.Shape { buffer.pieces[head].shape }
+    var count: Int { buffer.pieces[head].count }
+    var userInfo: [CodingUserInfoKey: Any] { buffer.settings.userInfo }
+    var codingPath: [any CodingKey] { sequence(first: self) { $0.parent }.compactMap(\.key).reversed() }
+
+    // MARK: Containers
+
+    func container<Key: CodingKey>(keyedBy type: Key.Type) -> KeyedEncodingContainer<Key> {
+        if buffer.settings.writesStructsAsArrays, shape == .nothing, Key.hasFieldPositions,
+            valueType.flatMap(TypeKind.init) == .structure
+        {
+            fieldKeys = type
+        }
+        if let fieldKeys, fieldKeys != type { refuseArray("it uses two types of keys") }
+        begin(isPositional ? .array : .map)
+        let hasIntegerKeys =
+            Key.hasFieldPositions
+            ? buffer.settings.usesFieldNumbers
+            : buffer.settings.mode.isInteroperable && valueType is any IntegerKeyed.Type
+        return KeyedEncodingContainer(KeyedEncoder<Key>(encoder: self, hasIntegerKeys: hasIntegerKeys))
+    }
+
+    func unkeyedContainer() -> any UnkeyedEncodingContainer {
+        begin(
+            buffer.settings.writesDictionariesAsMaps && valueType.map(isDictionary) == true ? .pairs : .array)
+        return UnkeyedEncoder(encoder: self)
+    }
+
+    func singleValueContainer() -> any SingleValueEncodingContainer { SingleEncoder(encoder: self) }
+
+    /// Codable lets a value ask for its container more than once, as long as it is of one kind.
+    func begin(_ wanted: EncodingBuffer.Shape) {
+        precondition(shape == .nothing || shape == wanted, "a value must use only one kind of container")
+        buffer.pieces[head].shape = wanted
+    }
+
+    /// Counts an element or pair, and returns the encoder to write it to.
+    @inline(__always)
+    func nextElement() -> ValueEncoder {
+        buffer.pieces[head].count += 1
+        return self
+    }
+
+    /// An encoder for a value that is nested at the current position.
+    func inner(_ key: consuming any CodingKey) -> ValueEncoder { child(at: reserve(), key) }
+
+    /// The encoder of a nested container, which `make` starts unless it was requested before.
+    func nested(_ shape: EncodingBuffer.Shape, _ key: any CodingKey, make: () -> ValueEncoder) -> ValueEncoder
+    {
+        let name = EncodingBuffer.NestedContainer(parent: head, key: key.stringValue, shape: shape)
+        if let earlier = buffer.nested[name] { return child(at: earlier, key) }
+        let encoder = make()
+        buffer.nested[name] = encoder.head
+        return encoder
+    }
+
+    private func child(at head: Int, _ key: consuming (any CodingKey)?) -> ValueEncoder {
+        let encoder = spare.take() ?? ValueEncoder(buffer, head: head)
+        encoder.head = head
+        encoder.parent = self
+        encoder.key = key
+        encoder.valueType = nil
+        if encoder.fieldKeys.take() != nil { encoder.skippedFields = [] }
+        return encoder
+    }
+
+    private func reserve() -> Int {
+        defer { buffer.extend(head) }
+        return buffer.extend(head, with: .nothing)
+    }
+
+    // MARK: Structs as arrays
+
+    var isPositional: Bool { fieldKeys != nil }
+
+    /// Turns a struct's array back into a map if nothing has been written yet. Called before a nested keyed
+    /// container: the struct may have passed its encoder to an enum, which starts with one and needs a map.
+    func keepMapIfEmpty() {
+        guard isPositional, count == 0 else { return }
+        fieldKeys = nil
+        buffer.pieces[head].shape = .map
+    }
+
+    /// The encoder to write a field to. Fields may be encoded in any order, or not at all.
+    func field(at position: Int) -> ValueEncoder {
+        guard 0...Int(UInt16.max) ~= position else {
+            refuseArray("the field number \(position) is not from 0 to 65,535")
+            return self
+        }
+        while count < position {
+            skippedFields.append((count, reserve()))
+            _ = nextElement()
+        }
+        if count == position { return nextElement() }
+        guard let index = skippedFields.firstIndex(where: { $0.position == position }) else {
+            refuseArray("it encodes a key twice")
+            return self
+        }
+        let field = child(at: skippedFields.remove(at: index).head, nil)
+        field.begin(.single)
+        return field
+    }
+
+    func refuseArray(_ reason: String) {
+        guard buffer.failure == nil else { return }
+        let type = valueType ?? Any.self
+        let text = "\(type) cannot be written as an array, because \(reason)"
+        buffer.failure = EncodingError.invalidValue(
+            type, .init(codingPath: codingPath, debugDescription: text))
+    }
+
+    // MARK: Values
+
+    func putNil() { buffer.put(in: head) { $0.writeNil() } }
+    func put(_ value: Bool) { buffer.put(in: head) { $0.write(value) } }
+    func put(_ value: Float) { buffer.put(in: head) { $0.write(value) } }
+    func put(_ value: Double) { buffer.put(in: head) { $0.write(value) } }
+    func put(_ value: String) { buffer.put(in: head, value) }
+
+    func put(_ value: some FixedWidthInteger) {
+        buffer.put(in: head) { $0.write(anyWidth: value) }
+    }
+
+    /// Writes an element of this container.
+    func encode<Value: Encodable>(_ value: Value, at key: @autoclosure () -> any CodingKey) throws {
+        do {
+            if try putForeign(value) || putDirect(value) { return }
+        } catch {
+            // The element is already counted, so nil takes its place in case the caller catches the error and
+            // continues.
+            putNil()
+            throw located(error, Value.self, under: codingPath + [key()])
+        }
+        var encoder = inner(key())
+        try encoder.encodeWithContainers(value)
+        guard isKnownUniquelyReferenced(&encoder) else { return }
+        encoder.parent = nil
+        spare = encoder
+    }
+
+    /// Writes this encoder's own value.
+    func encodeOnly<Value: Encodable>(_ value: Value) throws {
+        do {
+            if try putForeign(value) || putDirect(value) { return begin(.single) }
+        } catch {
+            throw located(error, Value.self, under: codingPath)
+        }
+        try encodeWithContainers(value)
+    }
+
+    @inline(__always)
+    private func encodeWithContainers<Value: Encodable>(_ value: Value) throws {
+        valueType = Value.self
+        try value.encode(to: self)
+        if let seconds = onlyNumber.take() { try replaceWrappedDate(in: value, seconds: seconds) }
+    }
+
+    /// A wrapper that calls `Date.encode(to:)` itself shows the encoder only the seconds since 2001.
+    @inline(never)
+    private func replaceWrappedDate<Value>(in value: Value, seconds: Double) throws {
+        guard let foreign = buffer.settings.mode.foreignTypes, numberType != Value.self else { return }
+        guard let date = foreign.date(in: value, seconds: seconds) else {
+            if _isPOD(Value.self), MemoryLayout<Value>.size <= 8 { numberType = Value.self }
+            return
+        }
+        buffer.pieces[head].start = buffer.pieces[head].end
+        buffer.pieces[head].shape = .nothing
+        try encodeOnly(date)
+    }
+
+    @inline(__always)
+    private func putDirect<Value>(_ value: Value) throws -> Bool {
+        guard let direct = DirectTypes.find(Value.self) else { return false }
+        if Value.self == [UInt8].self, !buffer.settings.mode.isSerde {
+            try buffer.put(in: head, binary: unsafe unsafeBitCast(value, to: [UInt8].self))
+        } else {
+            try buffer.put(in: head) { try $0.write(value, as: direct) }
+        }
+        return true
+    }
+
+    @inline(__always)
+    private func putForeign<Value>(_ value: Value) throws -> Bool {
+        guard buffer.settings.mode.foreignTypes?.handles(Value.self) == true else { return false }
+        switch try buffer.settings.mode.foreignScalar(for: value) {
+        case .string(let text): put(text)
+        case .timestamp(let moment): buffer.put(in: head) { $0.write(moment) }
+        case .binary(let bytes): try buffer.put(in: head, binary: bytes)
+        case nil: return false
+        }
+        return true
+    }
+}
+
+private protocol IntegerKeyed {}
+extension Dictionary: IntegerKeyed where Key == Int {}
