@@ -195,6 +195,8 @@ package final class ItemSender: Sendable {
         do throws(SinkError) {
             while true {
                 orders = await queue.receiveBatch(max: 64)
+                // After an abort, queued items must still be reported as undelivered.
+                if orders.isEmpty { orders = queue.tryReceiveBatch(max: 64) }
                 if orders.isEmpty { break }
                 while !orders.isEmpty {
                     switch orders[0] {

@@ -263,20 +263,24 @@ struct QueueTests {
         #expect(await last.value == 7)
     }
 
-    @Test("a cancelled task can still send to and receive from a queue if it need not wait")
+    @Test("a cancelled task can still send to a queue, and receives only by calls that do not wait")
     func aCancelledTaskTakesWhatIsThere() async throws {
         let queue = BoundedQueue<Int>(capacity: 2)
         try await queue.send(1)
         let task = Task {
             while !Task.isCancelled { await Task.yield() }
+            var ring = RingBuffer<Int>(capacity: 1)
+            #expect(await queue.receiveBatch(into: &ring) == 0)
+            #expect(await queue.receiveBatch(max: 1) == [])
+            await #expect(throws: CancellationError.self) { try await queue.receive(until: nil) }
             let first = await queue.receive()
-            let second = await queue.receive()
+            let second = queue.tryReceive()
             let refused = await left(queue.offer(2))
             return (first, second, refused)
         }
         task.cancel()
         let (first, second, refused) = await task.value
-        #expect(first == 1 && second == nil && refused == nil)
+        #expect(first == nil && second == 1 && refused == nil)
         #expect(queue.tryReceive() == 2)
     }
 

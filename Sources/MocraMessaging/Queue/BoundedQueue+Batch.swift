@@ -41,6 +41,16 @@ extension BoundedQueue where Element: ~Copyable {
     @inlinable
     func push(from ring: inout RingBuffer<Element>, lane: Int) -> QueueSent {
         var sent = QueueSent(count: 0, refusal: nil)
+        guard let places else {
+            let woken = state.withLock { state in
+                let chain = state.reserve(for: ring, size: size, &sent)
+                state.machine.slots.places.fill(chain, from: &ring)
+                state.machine.commit(chain, lane: lane)
+                return state.settle()
+            }
+            woken.resumeAll()
+            return sent
+        }
         let chain = state.withLock { $0.reserve(for: ring, size: size, &sent) }
         // Moves outside the lock, because across cores each element costs more than the lock itself.
         places.fill(chain, from: &ring)
@@ -63,17 +73,24 @@ extension BoundedQueue where Element: ~Copyable {
     /// Moves elements into `ring` until it is full or the queue is empty. Returns the number moved.
     @inlinable
     public func tryReceiveBatch(into ring: inout RingBuffer<Element>) -> Int {
-        let room = ring.capacity - ring.count
-        let chain = state.withLock { $0.machine.detach(atMost: room) }
+        let chain = state.withLock { detach(from: &$0, for: &ring) }
         move(chain, into: &ring)
         return chain.count
+    }
+
+    /// Detaches as many elements as `ring` can hold. If the slots can grow, it also moves them at once.
+    @inlinable
+    func detach(from state: inout State, for ring: inout RingBuffer<Element>) -> QueueChain {
+        let chain = state.machine.detach(atMost: ring.capacity - ring.count)
+        if places == nil { state.machine.slots.places.empty(chain, into: &ring) }
+        return chain
     }
 
     /// Empties a detached chain outside the lock, then offers its slots to waiting senders.
     @inlinable
     func move(_ chain: QueueChain, into ring: inout RingBuffer<Element>) {
         if chain.count == 0 { return }
-        places.empty(chain, into: &ring)
+        places?.empty(chain, into: &ring)
         let woken = state.withLock { state in
             state.machine.giveBack(chain)
             return state.settle()
@@ -83,16 +100,15 @@ extension BoundedQueue where Element: ~Copyable {
 
     /// Moves elements into `ring` until it is full or the queue is empty, waiting for at least one.
     ///
-    /// Returns the number moved. It is 0 only if the queue is closed and drained, the task was cancelled
-    /// while waiting, or `ring` is full.
+    /// Returns the number moved. It is 0 only if the queue is closed and drained, the task is cancelled, or
+    /// `ring` is full.
     @inlinable
     public func receiveBatch(into ring: inout RingBuffer<Element>) async -> Int {
         let before = ring.count
-        if ring.isFull { return 0 }
-        let room = ring.capacity - before
+        if ring.isFull || Task.isCancelled { return 0 }
         var wait: QueueWait<Element>?
         let chain = state.withLock { state in
-            let chain = state.machine.detach(atMost: room)
+            let chain = detach(from: &state, for: &ring)
             if chain.count == 0 {
                 wait = state.begin(.receiver)
                 // The waiter borrows the ring, so that each element moves once, with no intermediate buffer.
@@ -138,14 +154,14 @@ extension BoundedQueue where Element: ~Copyable {
 extension BoundedQueue {
     /// Takes up to `max` elements, waiting while the queue is empty and open.
     ///
-    /// Empty only when the queue is closed and drained, when the task was cancelled while it waited, or when
-    /// `max` is below 1.
+    /// Empty only when the queue is closed and drained, when the task is cancelled, or when `max` is below 1.
     @inlinable
     public func receiveBatch(max: Int) async -> [Element] {
-        guard max > 0 else { return [] }
+        guard max > 0, !Task.isCancelled else { return [] }
         let batch = tryReceiveBatch(max: max)
         if !batch.isEmpty { return batch }
-        var ring = RingBuffer<Element>(capacity: Swift.min(max, limits.messagesMax))
+        var ring = RingBuffer<Element>(
+            capacity: Swift.min(max, limits.messagesMax, places == nil ? 1_024 : max))
         _ = await receiveBatch(into: &ring)
         var elements: [Element] = []
         elements.reserveCapacity(ring.count)

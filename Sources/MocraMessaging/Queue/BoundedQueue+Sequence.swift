@@ -14,8 +14,6 @@ extension BoundedQueue: AsyncSequence where Element: Copyable {
         /// Returns the next element, waiting while the queue is empty and open.
         @inlinable
         public mutating func next(isolation actor: isolated (any Actor)? = #isolation) async -> Element? {
-            // `receive` notices cancellation only when it waits, which it never does on a busy queue.
-            guard !Task.isCancelled else { return nil }
             let element = await queue.receive()
             keepCallerIsolation()
             return element

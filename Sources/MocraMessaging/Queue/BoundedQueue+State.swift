@@ -18,6 +18,7 @@ extension BoundedQueue where Element: ~Copyable {
         /// A free list of waiter objects, linked by `next`.
         @usableFromInline var spare: QueueWaiter<Element>?
         @usableFromInline var spareCount = 0
+        @usableFromInline var failure: (any Error)?
 
         @inlinable
         init(_ limits: QueueLimits) {

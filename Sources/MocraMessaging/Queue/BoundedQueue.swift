@@ -5,7 +5,7 @@ public import Synchronization
 
 /// A queue bounded by messages and bytes, with priority lanes, for many senders and many receivers.
 ///
-/// Shape: `limits.messagesMax` slots, allocated once. Each lane is FIFO; for the order between lanes, see
+/// Shape: see `QueueLimits.messagesMax` for memory. Each lane is FIFO; for the order between lanes, see
 /// `QueueLimits.laneStride`. An element goes straight to a waiting receiver.
 ///
 /// Ownership: an element always belongs to the sender, the queue or the receiver, even across cancellation
@@ -28,7 +28,8 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
     @usableFromInline let size: (@Sendable (borrowing Element) -> Int)?
     @usableFromInline let state: Guarded<State>
     /// The slots' memory, which the holder of a chain accesses without the lock. `state` owns it.
-    @usableFromInline let places: QueuePlaces<Element>
+    /// Nil if it can grow, so that batches must move under the lock.
+    @usableFromInline let places: QueuePlaces<Element>?
 
     /// Creates an empty queue.
     ///
@@ -41,7 +42,7 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
         self.limits = limits
         self.size = size
         let state = State(limits)
-        places = state.machine.slots.places
+        places = state.machine.slots.allocated == limits.messagesMax ? state.machine.slots.places : nil
         self.state = Guarded(state)
     }
 
@@ -103,7 +104,7 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
         return Refused(&slot, refusal)
     }
 
-    /// Sends the element, waiting for space if needed.
+    /// Sends the element, waiting for space if needed. A cancelled task can send, but does not wait.
     ///
     /// Errors: any `QueueRefusal` but `full`. The element is then dropped; use `offer` to get it back.
     @inlinable
@@ -184,9 +185,11 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
 
     /// Returns the next element, waiting while the queue is empty and open.
     ///
-    /// Nil when the queue is closed and drained, or when the task was cancelled while it waited.
+    /// Nil when the queue is closed and drained, or when the task is cancelled. A cancelled task can still
+    /// call `tryReceive`.
     @inlinable
     public func receive() async -> Element? {
+        guard !Task.isCancelled else { return nil }
         var element: Element?
         var wait: QueueWait<Element>?
         let woken = state.withLock { state in

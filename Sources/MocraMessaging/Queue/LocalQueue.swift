@@ -2,7 +2,7 @@
 
 /// A queue bounded by messages and bytes, with priority lanes, for one owner.
 ///
-/// Shape: `limits.messagesMax` slots, allocated once. Each lane is FIFO; for the order between lanes, see
+/// Shape: see `QueueLimits.messagesMax` for memory. Each lane is FIFO; for the order between lanes, see
 /// `QueueLimits.laneStride`.
 ///
 /// Ownership: refused elements are returned to the sender. Remaining ones are destroyed with the queue.

@@ -2,7 +2,9 @@
 
 /// The bounds of a queue, its lanes and its watermarks.
 public struct QueueLimits: Sendable, Equatable {
-    /// The maximum number of elements, at least 1.
+    /// The maximum number of elements, at least 1. Pass `.max` to limit only the bytes.
+    ///
+    /// Their slots are allocated once, unless they would take over 64 MiB. They then grow on demand.
     public var messagesMax: Int
     /// The maximum total size in bytes, at least 1. It applies only if the queue has a `size` function.
     public var bytesMax: Int

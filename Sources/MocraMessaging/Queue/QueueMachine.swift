@@ -8,7 +8,7 @@
 /// A batch moves in two phases, `reserve` and `commit` or `detach` and `giveBack`, so that its elements can
 /// be moved outside the lock. They count as queued in between.
 ///
-/// Complexity: O(1) per element, and O(free space in `shed`) to evict. Only `init` allocates.
+/// Complexity: O(1) per element, and O(free space in `shed`) to evict.
 @usableFromInline
 package struct QueueMachine<Element: ~Copyable>: ~Copyable {
     @usableFromInline package let limits: QueueLimits

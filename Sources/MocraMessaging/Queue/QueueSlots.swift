@@ -83,9 +83,9 @@ struct QueuePlaces<Element: ~Copyable>: @unchecked Sendable {
 
 /// At most `capacity` elements in lanes; first in, first out in each lane.
 ///
-/// Shape: three allocations, made once. Freed slots are reused first, so a short queue stays in cache and
-/// unneeded slots are never touched. Chains keep their order, so a batch stays contiguous and moves with one
-/// copy.
+/// Shape: three allocations, made once unless the slots would take over 64 MiB. They then grow on demand.
+/// Freed slots are reused first, so a short queue stays in cache and unneeded slots are never touched. Chains
+/// keep their order, so a batch stays contiguous and moves with one copy.
 ///
 /// Ownership: owns the elements in its lanes. A chain belongs to the caller from `claim` until `add`, and
 /// from `detach` until `giveBack`.
@@ -103,7 +103,9 @@ struct QueueSlots<Element: ~Copyable>: ~Copyable {
         init() {}
     }
 
-    @usableFromInline let places: QueuePlaces<Element>
+    @usableFromInline var places: QueuePlaces<Element>
+    /// The number of slots in `places`.
+    @usableFromInline var allocated: Int
     @usableFromInline let lanes: UnsafeMutablePointer<Lane>
     @usableFromInline let capacity: Int
     @usableFromInline let laneCount: Int
@@ -122,7 +124,9 @@ struct QueueSlots<Element: ~Copyable>: ~Copyable {
     init(capacity: Int, lanes laneCount: Int) {
         self.capacity = capacity
         self.laneCount = laneCount
-        places = QueuePlaces(capacity: capacity)
+        let slotBytes = MemoryLayout<Element>.stride + MemoryLayout<QueuePlaces<Element>.Note>.stride
+        allocated = capacity <= (64 << 20) / slotBytes ? capacity : min(capacity, 64)
+        places = QueuePlaces(capacity: allocated)
         unsafe lanes = .allocate(capacity: laneCount)
         unsafe lanes.initialize(repeating: Lane(), count: laneCount)
     }
@@ -164,6 +168,7 @@ struct QueueSlots<Element: ~Copyable>: ~Copyable {
             } else {
                 slot = fresh
                 last = slot + min(left, capacity - fresh) - 1
+                if last >= allocated { grow(toHold: last + 1) }
                 for index in slot...last { unsafe places.notes[index].next = index + 1 }
                 fresh = last + 1
             }
@@ -179,6 +184,24 @@ struct QueueSlots<Element: ~Copyable>: ~Copyable {
         chain.count += count
         chain.bytes += count * bytes
         used += count
+    }
+
+    /// Moves the lanes' elements to more slots. No chain outside the lanes may hold elements.
+    @inlinable @inline(never)
+    mutating func grow(toHold needed: Int) {
+        allocated = min(capacity, max(needed, 2 * allocated))
+        let larger = QueuePlaces<Element>(capacity: allocated)
+        unsafe larger.notes.moveInitialize(from: places.notes, count: fresh)
+        for lane in 0..<laneCount {
+            var slot = unsafe lanes[lane].first
+            while slot >= 0 {
+                unsafe (larger.elements + slot).moveInitialize(from: places.elements + slot, count: 1)
+                slot = unsafe larger.notes[slot].next
+            }
+        }
+        unsafe places.elements.deallocate()
+        unsafe places.notes.deallocate()
+        places = larger
     }
 
     /// Puts a filled chain at the end of a lane.

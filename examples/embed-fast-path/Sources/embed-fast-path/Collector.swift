@@ -20,12 +20,12 @@ struct Summary: Sendable {
 
 struct Collector: Sendable {
     let fetcher: any HTTPFetching
-    let pace: Pace
+    let pace: RateLimiter
     var workers = 8
 
     init(fetcher: any HTTPFetching, perSecond: Double) {
         self.fetcher = fetcher
-        pace = Pace(perSecond: perSecond)
+        pace = RateLimiter(perSecond: perSecond)
     }
 
     /// Fetches the URLs in any order and passes each outcome to `write`. Returns partial totals if the task
@@ -74,7 +74,7 @@ struct Collector: Sendable {
             return Outcome(url: text, result: .failure(wrong))
         }
         do throws(FetchError) {
-            guard await pace.turn(for: String(url.host)) else { return nil }
+            guard (try? await pace.wait(for: String(url.host))) != nil else { return nil }
             return Outcome(
                 url: url.href, result: .success(try await fetcher.response(for: FetchRequest(url))))
         } catch {
@@ -90,26 +90,4 @@ private actor Queue {
     init(_ urls: [String]) { left = urls[...] }
 
     func next() -> String? { left.popFirst() }
-}
-
-/// A per-host rate limiter. RateLimitMachine decides; this actor supplies the clock and waits.
-actor Pace {
-    private var machine: RateLimitMachine<String>
-
-    init(perSecond: Double) {
-        machine = RateLimitMachine(defaultLimit: .init(perSecond: perSecond))
-    }
-
-    /// Waits until a request to the host is allowed. Returns false if the task was cancelled.
-    func turn(for host: String) async -> Bool {
-        while true {
-            let now = LoopInstant.now()
-            guard case .wait(let until) = machine.acquire([host], at: now) else { return true }
-            do {
-                try await Task.sleep(for: .milliseconds(now.milliseconds(to: until)))
-            } catch {
-                return false
-            }
-        }
-    }
 }
