@@ -1,5 +1,6 @@
 // swift-tools-version: 6.2
 // One target per layer. Dependencies point downwards only, which Tests/TidyTests checks.
+import CompilerPluginSupport
 import PackageDescription
 
 var swiftSettings: [SwiftSetting] = [
@@ -44,6 +45,8 @@ func systemLibrary(_ name: String, pkgConfig: String?, apt: String) -> Target {
 
 let package = Package(
     name: "mocra",
+    // For MocraMessaging alone, which is untested there. Everything else needs Linux.
+    platforms: [.macOS(.v26)],
     products: [
         .library(name: "MocraMessaging", targets: ["MocraMessaging"]),
         .library(name: "MocraMessagingFoundation", targets: ["MocraMessagingFoundation"]),
@@ -61,6 +64,13 @@ let package = Package(
         .executable(name: "mocra", targets: ["mocra"]),
         .executable(name: "mocra-bench", targets: ["mocra-bench"]),
     ],
+    traits: [
+        .trait(
+            name: "Client", description: "MocraFastPath and MocraClient, without adapters."),
+        .trait(name: "Full", description: "Every product.", enabledTraits: ["Client"]),
+        .trait(name: "Macros", description: "The @MessagePack macro, which needs swift-syntax."),
+        .default(enabledTraits: ["Full"]),
+    ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
@@ -72,6 +82,7 @@ let package = Package(
         .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
         .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
+        .package(url: "https://github.com/swiftlang/swift-syntax", "602.0.0"..<"604.0.0"),
     ],
     targets: [
         systemLibrary("CLibURing", pkgConfig: "liburing", apt: "liburing-dev"),
@@ -93,7 +104,14 @@ let package = Package(
         systemLibrary("CNats", pkgConfig: "libnats", apt: "libnats-dev"),
 
         // MessagePack, bounded queues and backpressure. It needs no system library.
-        .target(name: "MocraMessaging", swiftSettings: swiftSettings),
+        .target(name: "MocraMessaging", dependencies: ["MocraMacros"], swiftSettings: swiftSettings),
+        .macro(
+            name: "MocraMacros",
+            dependencies: ["SwiftCompilerPlugin", "SwiftSyntax", "SwiftSyntaxBuilder", "SwiftSyntaxMacros"]
+                .map {
+                    .product(name: $0, package: "swift-syntax")
+                },
+            swiftSettings: swiftSettings),
         // Foundation's types in MessagePack, as other languages write them.
         .target(
             name: "MocraMessagingFoundation", dependencies: ["MocraMessaging"], swiftSettings: swiftSettings),
@@ -376,6 +394,12 @@ let package = Package(
                 "MocraClient", "MocraClientLifecycle", "MocraClientNIO",
                 .product(name: "Hummingbird", package: "hummingbird"),
             ], path: "examples/link-service/Sources/link-service", packageAccess: false),
+        .executableTarget(
+            name: "FetchWorkerExample",
+            dependencies: [
+                "MocraClient", .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+            ], path: "examples/fetch-worker/Sources/fetch-worker", packageAccess: false),
         // The engine's lower layers. None of these compiles the engine.
         .target(
             name: "LayerTestSupport", dependencies: ["MocraStore", "TestSupport"],
@@ -477,6 +501,24 @@ let package = Package(
     cLanguageStandard: .c17,
     cxxLanguageStandard: .cxx17
 )
+
+// Every other package and system library is behind a trait, so that SwiftPM neither fetches nor looks for
+// those that a consumer does not use.
+let systemLibraries = Set(package.targets.filter { $0.type == .system }.map(\.name))
+for target in package.targets {
+    let isClient = ["CMocraIO", "MocraFastPath", "MocraClient"].contains(target.name)
+    let trait = target.type == .macro ? "Macros" : isClient ? "Client" : "Full"
+    target.dependencies = target.dependencies.map { dependency in
+        switch dependency {
+        case .productItem(let name, let package?, _, _):
+            .product(name: name, package: package, condition: .when(traits: [trait]))
+        case .byNameItem(let name, _) where systemLibraries.contains(name):
+            .target(name: name, condition: .when(traits: [trait]))
+        case .byNameItem("MocraMacros", _): .target(name: "MocraMacros", condition: .when(traits: ["Macros"]))
+        default: dependency
+        }
+    }
+}
 
 // An instrumented build takes minutes: scripts/sanitize leaves out of it what it does not test.
 if let names = Context.environment["MOCRA_LEAVE_OUT"] {

@@ -231,6 +231,15 @@ build_options=(--disable-index-store -debug-info-format "${MOCRA_DEBUG_INFO:-non
 # With this toolset, scripts/swiftc compiles each module in one job at first, and incrementally afterwards.
 debug_options=("${build_options[@]}" --toolset "$root/scripts/debug-toolset.json")
 
+# tag_snapshot DIRECTORY: a repository with this working tree as 1.0.0. SwiftPM is strictest with a tag.
+tag_snapshot() {
+    local git=(env GIT_CONFIG_GLOBAL=/dev/null git --git-dir "$1" --work-tree "$root")
+    git init -q --bare "$1"
+    "${git[@]}" add Package.swift Sources Tests examples perf/codable
+    "${git[@]}" -c user.name=test -c user.email=test@localhost commit -q -m snapshot
+    "${git[@]}" tag 1.0.0
+}
+
 # swift_build ARGUMENT…: `swift build`, made quicker in two ways.
 swift_build() {
     local name jemalloc environment=()

@@ -1,0 +1,53 @@
+#if Macros
+/// A stored property, an enum's case or an associated value. Its strings are Swift source.
+struct Field {
+    let name: String
+    /// A string literal.
+    var key: String
+    var number: Int?
+    var type: String?
+    var initialValue: String?
+    /// A `let` with an initial value, which Codable writes but does not read.
+    var isConstant = false
+    /// An associated value's label.
+    var label: String?
+    /// A case's associated values.
+    var payload: [Field] = []
+
+    init(name: String, key: String) {
+        self.name = name
+        self.key = "\"\(key)\""
+    }
+
+    /// The arguments that identify the field to the reader and the writer.
+    var identity: String { "\(key), number: \(number.map(String.init) ?? "nil")" }
+
+    /// Splits before an uppercase letter, keeping an acronym whole: `baseURLPath` is `base_url_path`.
+    static func snakeCase(_ name: String) -> String {
+        let letters = Array(name)
+        return letters.indices.map { index in
+            guard index > 0, letters[index].isUppercase, letters[index - 1] != "_" else {
+                return letters[index].lowercased()
+            }
+            let rest = String(letters[(index + 1)...].prefix(while: \.isLowercase))
+            let startsWord = !letters[index - 1].isUppercase || !["", "s"].contains(rest)
+            return (startsWord ? "_" : "") + letters[index].lowercased()
+        }.joined()
+    }
+}
+
+extension [Field] {
+    /// The argument that gives the highest number, if the numbers differ from the positions.
+    var numberMax: String {
+        let numbers = compactMap(\.number)
+        guard let highest = numbers.max(), !numbers.elementsEqual(indices) else { return "numberMax: nil" }
+        return "numberMax: \(highest)"
+    }
+
+    /// Whether these associated values are a Rust tuple, and whether that has one element.
+    var isTuple: Bool { allSatisfy { $0.label == nil } }
+    var isNewtype: Bool { isTuple && count == 1 }
+
+    func lines(_ line: (Int, Field) -> String) -> String { enumerated().map(line).joined(separator: "\n") }
+}
+#endif

@@ -1,0 +1,44 @@
+#if Macros
+public import SwiftSyntax
+import SwiftSyntaxBuilder
+public import SwiftSyntaxMacros
+
+/// Expands `@MessagePack`.
+public enum MessagePackMacro: MemberMacro, ExtensionMacro {
+    /// Declares the keys if the type's body does not. Keys in an extension, which a macro cannot see, then
+    /// fail to compile instead of being ignored.
+    public static func expansion(
+        of node: AttributeSyntax, providingMembersOf declaration: some DeclGroupSyntax,
+        conformingTo protocols: [TypeSyntax], in context: some MacroExpansionContext
+    ) -> [DeclSyntax] {
+        // The other expansion reports errors.
+        guard let schema = try? Schema(declaration, node), !schema.declaresKeys, !schema.fields.isEmpty else {
+            return []
+        }
+        let cases = schema.fields.map { "case `\($0.name)` = \($0.key)" }.joined(separator: "\n")
+        return ["private enum CodingKeys: String, CodingKey {\n\(raw: cases)\n}"]
+    }
+
+    public static func expansion(
+        of node: AttributeSyntax, attachedTo declaration: some DeclGroupSyntax,
+        providingExtensionsOf type: some TypeSyntaxProtocol, conformingTo protocols: [TypeSyntax],
+        in context: some MacroExpansionContext
+    ) throws -> [ExtensionDeclSyntax] {
+        let schema = try Schema(declaration, node)
+        let conformance = protocols.isEmpty ? "" : ": MessagePackCodable"
+        let members =
+            schema.kind == .rawEnumeration
+            ? ""
+            : """
+            public init(messagePack reader: inout MessagePackReader) throws {
+            \(ReadingCode(schema: schema).body)
+            }
+
+            public func write(messagePack writer: inout MessagePackWriter) throws {
+            \(WritingCode(schema: schema).body)
+            }
+            """
+        return [try ExtensionDeclSyntax("extension \(type.trimmed)\(raw: conformance) {\n\(raw: members)\n}")]
+    }
+}
+#endif

@@ -1,0 +1,56 @@
+#if Macros
+/// The source of `write(messagePack:)`.
+struct WritingCode {
+    let schema: Schema
+
+    var body: String {
+        guard schema.kind == .structure else {
+            return "switch self {\n\(schema.fields.lines { write($1) })\n}"
+        }
+        return write(
+            schema.fields, schema.fields.map { "self.`\($0.name)`" }, options: schema.optionsArgument())
+    }
+
+    private func write(_ variant: Field) -> String {
+        let payload = variant.payload
+        let values = payload.indices.map { "value\($0)" }
+        let bindings = values.map { "let " + $0 }.joined(separator: ", ")
+        let pattern = "case .`\(variant.name)`\(payload.isEmpty ? "" : "(\(bindings))"):"
+        if schema.isRustEnum, payload.isEmpty { return "\(pattern)\nwriter.write(\(variant.key))" }
+        let options = schema.optionsArgument(isArray: schema.isRustEnum && payload.isTuple ? true : nil)
+        let contents =
+            schema.isRustEnum && payload.isNewtype
+            ? "try writer.encode(value0)"
+            : write(payload, values, options: "\(options), isStruct: \(schema.isRustEnum)")
+        return """
+            \(pattern)
+            var variant = MessagePackFieldWriter(&writer, count: 1, present: 1,
+            \(schema.optionsArgument(isArray: false)), isStruct: false)
+            try variant.write(\(variant.identity), presence: 1, &writer) { writer in
+            \(contents)
+            }
+            """
+    }
+
+    private func write(_ fields: [Field], _ values: [String], options: String) -> String {
+        if fields.isEmpty { return "_ = MessagePackFieldWriter(&writer, count: 0, present: 0, \(options))" }
+        let presences = values.map { "MessagePackFieldWriter.presence(of: \($0))" }
+        func writes(_ order: [Int]) -> String {
+            order.map {
+                "try fields.write(\(fields[$0].identity), presence: \(presences[$0]), &writer) "
+                    + "{ try $0.encode(\(values[$0])) }"
+            }.joined(separator: "\n")
+        }
+        let declared = writes(Array(fields.indices))
+        let numbered = writes(fields.indices.sorted { fields[$0].number ?? $0 < fields[$1].number ?? $1 })
+        let either = "if fields.isOrderedByNumber {\n\(numbered)\n} else {\n\(declared)\n}"
+        return """
+            var present = 0
+            \(presences.map { "present += " + $0 }.joined(separator: "\n"))
+            var fields = MessagePackFieldWriter(&writer, count: \(fields.count), present: present,
+            \(fields.numberMax), \(options))
+            \(numbered == declared ? declared : either)
+            """
+    }
+}
+#endif

@@ -1,0 +1,32 @@
+// scripts/check-traits expects each of these types to fail to compile.
+import MocraMessagingFoundation
+
+// Expected: only to a struct or an enum
+@MessagePack final class Reference {}
+
+// Expected: for .fieldNumbers
+@MessagePack(.fieldNumbers) struct Unnumbered { var id: Int }
+
+// Expected: would bypass
+@MessagePack struct Validated {
+    init(from decoder: any Decoder) {}
+}
+
+@propertyWrapper struct Clamped: Codable { var wrappedValue: Int }
+
+// Expected: property wrapper @Clamped
+@MessagePack struct Wrapped { @Clamped var level: Int }
+
+// Expected: fields inside #if
+@MessagePack struct Conditional {
+    #if DEBUG
+    var id: Int
+    #endif
+}
+
+// Expected: redeclaration of 'CodingKeys'
+@MessagePack struct Hidden { var id: Int }
+
+extension Hidden {
+    enum CodingKeys: String, CodingKey { case id = "ID" }
+}
