@@ -46,8 +46,9 @@ COLUMNS = {
 }
 # For benchmarks with a peer: the pattern of mocra's series, and that of the peer's series for its `key`.
 SUFFIXED = (r"(?P<title>(?P<key>.+)), (mocra|FetchClient|3 nodes)", "{key}, (.+)")
+CODEC_PEERS = "(?:{key}, )?((?<=, )msgspec|msgpack-c(?= ))(?: {key})?"
 PAIRS = dict.fromkeys(["site", "fetch", "client", "content", "cluster"], SUFFIXED) | {
-    "codec": (r"(?P<title>(?P<key>encode|decode).*)", "(msgpack-c) {key}"),
+    "codec": (r"(?P<title>(?P<key>(\w+ )?(en|de)code)(?!, msgspec).*)", CODEC_PEERS),
     "raft": (r"mocra, (?P<title>(?P<key>.+))", "(etcd), {key}"),
 }
 # The benchmark, workload and measure behind each row of the README, by the row's first words.

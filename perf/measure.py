@@ -29,7 +29,7 @@ COMMANDS = {
     "aged": ("--rounds 1", "--urls 1M,10M,100M", "--urls 50k --sample-pages 200"),
     "web": ("", "--seconds 30", "--seconds 3 --seeds 30 --domains 100"),
     "site": ("--without scrapy", "", "--root /usr/share/doc/sqlite3"),
-    "codec": ("--against msgpack-c", "", "--turns 1000"),
+    "codec": ("--against msgpack-c", "--against msgspec", "--turns 1000"),
     "raft": ("", "--seconds 2", "--seconds 0.3"),
     "cluster": ("--only cpu", "--pages 15000", "--pages 1000"),
 }
@@ -97,7 +97,8 @@ def measure(part: str, options: argparse.Namespace) -> Json:
     if part in COMMANDS:
         fixed, full, smoke = COMMANDS[part]
         size = smoke if options.smoke else full
-        return bench(options, part, *f"--rounds {options.rounds} {fixed} {size}".split())
+        python = ["--python", options.python] if part == "codec" else []
+        return bench(options, part, *f"--rounds {options.rounds} {fixed} {size}".split(), *python)
     # The shortest benchmark records the machine, its load and the versions.
     result = bench(options, "codec", "--turns", "1000", "--rounds", "1")
     sample, unit = SCRIPTS[part]

@@ -95,7 +95,10 @@ struct CodecBench {
             case .view:
                 let view = try EnvelopeView(packed.span)
                 sum += view.payload.count + view.node.count
-            case .owned: sum += try Envelope(messagePack: packed.span).node.utf8.count
+            case .owned:
+                let owned = try Envelope(messagePack: packed.span)
+                sum += owned.namespace.utf8.count + owned.module.utf8.count + owned.node.utf8.count
+                sum += owned.account.utf8.count + owned.platform.utf8.count
             case .route: sum += try EnvelopeRoute(packed.span).node.count
             case .jsonEncode: sum += envelope.encodedJSON().count
             case .jsonDecode: sum += try Envelope(json: text.span).node.utf8.count
@@ -179,7 +182,7 @@ struct CodecResult {
             }
     }
 
-    var json: String {
+    func json(types: String) -> String {
         let rows = CodecRow.allCases.map { row in
             var fields = ["\"row\":\"\(row.rawValue)\"", RoundFigures(nanoseconds[row] ?? []).json("ns", 1)]
             if isCounted { fields.append(RoundFigures(allocations[row] ?? []).json("allocations", 3)) }
@@ -191,6 +194,7 @@ struct CodecResult {
             "\"bytes\":\(CodecBench.size)", "\"fields\":12", "\"rounds\":\(rounds)", "\"turns\":\(turns)",
         ]
         fields.append("\"rows\":[" + rows.joined(separator: ",") + "]")
+        fields.append("\"types\":" + types)
         for name in ["encode_ns", "decode_ns"] where !peer.isEmpty {
             fields.append(RoundFigures(peer.compactMap { $0[name] }).json("msgpack_c_" + name, 1))
         }

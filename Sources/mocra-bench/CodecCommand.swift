@@ -11,6 +11,9 @@ struct CodecCommand: Benchmark {
             allocations per operation for each encoder and decoder, as the median and range of the rounds. \
             --against msgpack-c alternates with that library on the same bytes.
 
+            It also times three Codable types, with fewer iterations: a flat struct, a nested one and 768 \
+            floats. --against msgspec compares those with Python's msgspec.
+
             Examples:
               mocra-bench codec
               taskset -c 1 mocra-bench codec --against msgpack-c --rounds 9 --json
@@ -20,9 +23,11 @@ struct CodecCommand: Benchmark {
     var turns = 200_000
     @Option(help: "Number of rounds; the median is reported.")
     var rounds = 9
-    @Option(help: "Codec to compare with: msgpack-c.")
-    var against: String?
-    @Option(help: "Directory that contains msgpack_codec.c (default: the installed copy).")
+    @Option(help: "Codec to compare with: msgpack-c or msgspec. Repeatable.")
+    var against: [String] = []
+    @Option(help: "Python interpreter that has msgspec.")
+    var python = "python3"
+    @Option(help: "Directory that contains the peers' sources (default: the installed copy).")
     var peerFolder: String?
     @Flag(help: "Print one JSON object.")
     var json = false
@@ -35,15 +40,20 @@ struct CodecCommand: Benchmark {
             throw ValidationError(
                 "--\(name) is \(value); expected \(range.lowerBound) to \(range.upperBound).")
         }
-        if let against, against != "msgpack-c" {
-            throw ValidationError("--against \"\(against)\" is not a known codec; use msgpack-c.")
+        for against in against where !["msgpack-c", "msgspec"].contains(against) {
+            throw ValidationError("--against \"\(against)\" is not a known codec; use msgpack-c or msgspec.")
         }
     }
 
     func measure() throws -> Measurements {
-        let peer = try against.map { _ in try CodecPeer(turns: turns, folder: peerFolder) }
+        let peer = against.contains("msgpack-c") ? try CodecPeer(turns: turns, folder: peerFolder) : nil
+        let script = (peerFolder ?? CompiledPeer.defaultSources) + "/msgspec_codec.py"
+        var types = CodecTypesBench(
+            turns: turns,
+            peer: against.contains("msgspec") ? [ChildProcess.find(python) ?? python, script] : nil)
+        for _ in 0..<rounds { try types.runRound() }
         let result = try CodecBench(turns: turns).run(rounds: rounds, peer: peer)
-        print(json ? result.json : result.text)
-        return Measurements(series: result.series)
+        print(json ? result.json(types: types.json) : result.text + "\n\n" + types.text)
+        return Measurements(series: result.series + types.series)
     }
 }

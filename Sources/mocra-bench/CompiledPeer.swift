@@ -38,7 +38,7 @@ final class CompiledPeer {
     private let folder: String
 
     /// Where `make install` puts the sources, or the checkout that this program was built in.
-    private static var defaultSources: String {
+    static var defaultSources: String {
         let installed = ProcessFacts.programs + "/../share/mocra/peers"
         let candidates = [installed, ProcessFacts.programs + "/../../../perf/peers", "perf/peers"]
         return candidates.first { unsafe access($0, R_OK) == 0 } ?? installed

@@ -18,6 +18,7 @@ private struct CodecFigures: Decodable {
     var fields: Int
     var rounds: Int
     var rows: [Row]
+    var types: [Row]
     var msgpackCDecodeNs: Double?
 }
 
@@ -35,7 +36,8 @@ struct BenchCodecTests {
     func measures() async throws {
         let result = try await bench([
             "--turns", "300", "--rounds", "3", "--json", "--against", "msgpack-c", "--peer-folder",
-            TestData.packageRoot + "/perf/peers",
+            TestData.packageRoot + "/perf/peers", "--against", "msgspec", "--python",
+            TestData.packageRoot + "/.build/python/bin/python3",
         ])
         expectEnded(result, ExitCode.done)
         let decoder = JSONDecoder()
@@ -49,6 +51,7 @@ struct BenchCodecTests {
             #expect((row.ratio != nil) == ["encode", "view", "owned"].contains(row.row), "\(row)")
         }
         #expect(try #require(found.msgpackCDecodeNs) > 0)
+        for route in ["Codable", "msgspec"] { #expect(found.types.count { $0.row.hasSuffix(route) } == 6) }
     }
 
     @Test("The codec benchmark's text output lists the operations and rounds")

@@ -4,7 +4,9 @@ internal import MocraEngine
 /// Lists a command's options with their values, including the defaults, so that no benchmark can omit one.
 enum Parameters {
     /// These do not affect the measurement, or are paths of this machine's programs.
-    private static let omitted: Set<String> = ["saving", "json", "peer_folder", "mocra", "scrapy", "aged"]
+    private static let omitted: Set<String> = [
+        "saving", "json", "python", "peer_folder", "mocra", "scrapy", "aged",
+    ]
 
     static func of(_ command: Any) -> [String: String] {
         var parameters: [String: String] = [:]
