@@ -525,6 +525,9 @@ if let names = Context.environment["MOCRA_LEAVE_OUT"] {
     let leftOut = Set(names.split(separator: " ").map(String.init))
     package.targets.removeAll { leftOut.contains($0.name) }
     package.products.removeAll { leftOut.contains($0.name) }
+    if leftOut.contains("MocraMacros") {
+        package.targets.first { $0.name == "MocraMessaging" }?.dependencies = []
+    }
 }
 
 // SwiftPM builds all tests into one program. For scripts/test REGEX, this reduces the package to the named

@@ -57,3 +57,8 @@ private func check<Message: EnvelopeMessage>(_ message: Message?) {
         precondition(try! Message(bytes.span) == message)
     }
 }
+
+extension LinkedLibraries {
+    /// The real one is in the folder IO, which needs the C core.
+    static var dnsVersion: String { "" }
+}
