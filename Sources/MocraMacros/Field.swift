@@ -5,6 +5,7 @@ struct Field {
     /// A string literal.
     var key: String
     var number: Int?
+    /// An associated value's type. That of a property is inferred.
     var type: String?
     var initialValue: String?
     /// A `let` with an initial value, which Codable writes but does not read.

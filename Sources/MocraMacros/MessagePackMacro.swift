@@ -7,16 +7,20 @@ public import SwiftSyntaxMacros
 public enum MessagePackMacro: MemberMacro, ExtensionMacro {
     /// Declares the keys if the type's body does not. Keys in an extension, which a macro cannot see, then
     /// fail to compile instead of being ignored.
+    ///
+    /// An enum's initializer is also a member, since an extension cannot name the types beside a nested enum.
+    /// A struct's would replace the memberwise one.
     public static func expansion(
         of node: AttributeSyntax, providingMembersOf declaration: some DeclGroupSyntax,
         conformingTo protocols: [TypeSyntax], in context: some MacroExpansionContext
     ) -> [DeclSyntax] {
         // The other expansion reports errors.
-        guard let schema = try? Schema(declaration, node), !schema.declaresKeys, !schema.fields.isEmpty else {
-            return []
-        }
+        guard let schema = try? Schema(declaration, node) else { return [] }
+        let reading: [DeclSyntax] =
+            schema.kind == .enumeration ? ["\(raw: ReadingCode(schema: schema).declaration)"] : []
+        guard !schema.declaresKeys, !schema.fields.isEmpty else { return reading }
         let cases = schema.fields.map { "case `\($0.name)` = \($0.key)" }.joined(separator: "\n")
-        return ["private enum CodingKeys: String, CodingKey {\n\(raw: cases)\n}"]
+        return reading + ["private enum CodingKeys: String, CodingKey {\n\(raw: cases)\n}"]
     }
 
     public static func expansion(
@@ -30,9 +34,7 @@ public enum MessagePackMacro: MemberMacro, ExtensionMacro {
             schema.kind == .rawEnumeration
             ? ""
             : """
-            public init(messagePack reader: inout MessagePackReader) throws {
-            \(ReadingCode(schema: schema).body)
-            }
+            \(schema.kind == .structure ? ReadingCode(schema: schema).declaration : "")
 
             public func write(messagePack writer: inout MessagePackWriter) throws {
             \(WritingCode(schema: schema).body)

@@ -3,7 +3,11 @@
 struct ReadingCode {
     let schema: Schema
 
-    var body: String {
+    var declaration: String {
+        "public init(messagePack reader: inout MessagePackReader) throws {\n\(body)\n}"
+    }
+
+    private var body: String {
         guard schema.kind == .structure else { return enumeration }
         return loop(schema.fields, options: schema.optionsArgument()) + "\n"
             + schema.fields.lines { $1.isConstant ? "" : "self.`\($1.name)` = \(take($0, $1))" }
@@ -70,7 +74,7 @@ struct ReadingCode {
 
     private func slot(_ position: Int, _ field: Field) -> String {
         if let type = field.type { return "var slot\(position): Swift.Optional<\(type)> = .none" }
-        return "var slot\(position) = MessagePackFieldReader.slot(like: self.`\(field.name)`)"
+        return "var slot\(position) = MessagePackFieldReader.slot { (value: Self) in value.`\(field.name)` }"
     }
 
     private func take(_ position: Int, _ field: Field) -> String {

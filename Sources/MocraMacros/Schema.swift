@@ -89,17 +89,13 @@ struct Schema {
             throw refusal(
                 "does not support the property wrapper \(attribute.trimmed): use Codable for this type")
         }
-        let bindings = Array(declaration.bindings)
-        return try bindings.enumerated().map { index, binding in
+        return try declaration.bindings.map { binding in
             guard let name = binding.pattern.as(IdentifierPatternSyntax.self)?.identifier.bare else {
                 throw refusal("needs one name for each property")
             }
             var field = field(name)
             field.initialValue = binding.initializer == nil ? nil : "self.`\(name)`"
             field.isConstant = binding.initializer != nil && declaration.bindingSpecifier.text == "let"
-            // In `var x, y: Int`, only the last name has the annotation.
-            let annotated = binding.initializer == nil ? bindings[index...] : [binding]
-            field.type = annotated.compactMap(\.typeAnnotation).first?.type.spelling
             return field
         }
     }

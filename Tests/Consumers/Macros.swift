@@ -80,6 +80,13 @@ struct Plain: Codable, Equatable { var shapes: [Shape] }
     enum CodingKeys: Int, CodingKey { case cents = 3, id = 1 }
 }
 
+enum Namespace {
+    @MessagePack struct Leaf: Equatable { private var size = 1 }
+    @MessagePack enum Branch: Equatable { case leaf(Leaf = Leaf()) }
+    @MessagePack struct Tree: Equatable { let branches: [Branch] }
+}
+
+try bothRoutesAgree(on: Namespace.Tree(branches: [.leaf()]))
 try bothRoutesAgree(on: Order(id: 1, reader: 2, fields: 3, note: "grüße", due: .now))
 try bothRoutesAgree(on: Order(id: -1, reader: 0, fields: 255, note: nil, limit: nil))
 try bothRoutesAgree(on: Shape.pair(.circle(radius: 2), 3))

@@ -133,9 +133,9 @@ public struct MessagePackFieldReader {
         }
     }
 
-    /// An empty slot for a property whose type is inferred.
+    /// An empty slot of a property's type.
     @inlinable @inline(__always)
-    public static func slot<Value>(like value: Value) -> Value? { nil }
+    public static func slot<Owner, Value>(_ property: (Owner) -> Value) -> Value? { nil }
 
     /// The value of a required field.
     @inlinable @inline(__always)
