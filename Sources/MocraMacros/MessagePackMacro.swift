@@ -13,9 +13,13 @@ public enum MessagePackMacro: MemberMacro, ExtensionMacro {
     public static func expansion(
         of node: AttributeSyntax, providingMembersOf declaration: some DeclGroupSyntax,
         conformingTo protocols: [TypeSyntax], in context: some MacroExpansionContext
-    ) -> [DeclSyntax] {
-        // The other expansion reports errors.
+    ) throws -> [DeclSyntax] {
+        // The other expansion reports these errors.
         guard let schema = try? Schema(declaration, node) else { return [] }
+        // The list omits `RawRepresentable` if the type conforms to it, even in an extension.
+        guard schema.kind == .rawEnumeration || !protocols.isEmpty else {
+            throw refusal("would bypass this type's raw value: conform it to MessagePackCodable instead")
+        }
         let reading: [DeclSyntax] =
             schema.kind == .enumeration ? ["\(raw: ReadingCode(schema: schema).declaration)"] : []
         guard !schema.declaresKeys, !schema.fields.isEmpty else { return reading }

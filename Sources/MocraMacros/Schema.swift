@@ -147,7 +147,7 @@ struct Schema {
     }
 }
 
-private func refusal(_ text: String) -> MacroExpansionErrorMessage { .init("@MessagePack " + text) }
+func refusal(_ text: String) -> MacroExpansionErrorMessage { .init("@MessagePack " + text) }
 
 extension TokenSyntax {
     fileprivate var bare: String { text.filter { $0 != "`" } }

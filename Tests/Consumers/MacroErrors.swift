@@ -7,10 +7,15 @@ import MocraMessagingFoundation
 // Expected: for .fieldNumbers
 @MessagePack(.fieldNumbers) struct Unnumbered { var id: Int }
 
-// Expected: would bypass
+// Expected: would bypass this type's own
 @MessagePack struct Validated {
     init(from decoder: any Decoder) {}
 }
+
+// Expected: would bypass this type's raw value
+@MessagePack struct Flags { let rawValue: Int }
+
+extension Flags: OptionSet {}
 
 @propertyWrapper struct Clamped: Codable { var wrappedValue: Int }
 

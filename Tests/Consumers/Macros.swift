@@ -51,6 +51,7 @@ func read<Value: Decodable>(_ type: Value.Type, _ form: some Encodable) throws -
     case pair(Shape, _ count: Int)
 }
 
+struct Flags: OptionSet, MessagePackCodable { let rawValue: UInt8 }
 struct Plain: Codable, Equatable { var shapes: [Shape] }
 
 @MessagePack struct Order: Codable, Equatable {
@@ -94,6 +95,7 @@ try bothRoutesAgree(on: Shape.circle(radius: 2, name: "a"))
 try bothRoutesAgree(on: Page(items: [Level.low]))
 try bothRoutesAgree(on: Bare.default)
 try bothRoutesAgree(on: Empty())
+try bothRoutesAgree(on: [Flags(rawValue: 3)])
 try bothRoutesAgree(on: Numbered(id: 7, cents: 250))
 try bothRoutesAgree(on: Numbered(id: 7))
 
