@@ -553,3 +553,10 @@ if let names = Context.environment["MOCRA_ONLY"] {
     // Each product is named after its target.
     package.products.removeAll { !needed.contains($0.name) }
 }
+
+// SwiftPM fetches a package that no target uses, because no trait then guards it.
+if !package.targets.contains(where: { $0.type == .macro }) {
+    package.dependencies.removeAll {
+        if case .sourceControl(_, let url, _) = $0.kind { url.hasSuffix("/swift-syntax") } else { false }
+    }
+}
