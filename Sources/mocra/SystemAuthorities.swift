@@ -1,17 +1,14 @@
 internal import Glibc
+internal import MocraFastPath
 
-/// Points the sinks' client libraries to Red Hat's CA bundle, which the archive's OpenSSL does not know.
+/// Points the sinks' client libraries to a CA bundle that the archive's OpenSSL does not know.
 enum SystemAuthorities {
-    private static let usual: [String] = ["/etc/ssl/cert.pem", "/etc/ssl/certs/ca-certificates.crt"]
-    private static let redHat: [String] = [
-        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/pki/tls/certs/ca-bundle.crt",
-    ]
-
     /// Sets `SSL_CERT_FILE`, unless the user has. Call it before any other thread reads the environment.
     static func export() {
-        guard !usual.contains(where: isReadable), let bundle = redHat.first(where: isReadable) else { return }
+        // OpenSSL reads this file and this directory by default.
+        guard unsafe access("/etc/ssl/cert.pem", R_OK) != 0, let bundle = LinkedLibraries.systemCABundle,
+            !bundle.hasPrefix("/etc/ssl/certs/")
+        else { return }
         unsafe setenv("SSL_CERT_FILE", bundle, 0)
     }
-
-    private static func isReadable(_ path: String) -> Bool { unsafe access(path, R_OK) == 0 }
 }

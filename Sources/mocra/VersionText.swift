@@ -1,5 +1,6 @@
 // `mocra -V`: the versions that a bug report needs.
 internal import Glibc
+internal import MocraBrokers
 internal import MocraEngine
 internal import MocraFastPath
 
@@ -14,7 +15,8 @@ enum VersionText {
             lines.append("kernel     Linux \(release)")
         }
         lines.append("I/O driver " + (await driver()))
-        for (name, version) in LinkedLibraries.all {
+        let brokers = [("librdkafka", Brokers.kafkaVersion), ("libnats", Brokers.natsVersion)]
+        for (name, version) in LinkedLibraries.all + brokers {
             lines.append(name + String(repeating: " ", count: max(1, 11 - name.count)) + version)
         }
         do throws(TextFileError) {

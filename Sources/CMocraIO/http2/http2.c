@@ -1,6 +1,8 @@
 // HTTP/2 sessions: many fetches as streams of one connection; see http2.h.
 #include "http2.h"
 
+#include <dlfcn.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -65,6 +67,29 @@ void http2_flush(mocra_loop *loop) {
     }
 }
 
+const char *mocra_http2_library_version(void) {
+    return nghttp2_version(0)->version_str;
+}
+
+static void (*set_glitch_rate_limit)(nghttp2_option *, uint64_t burst, uint64_t rate);
+
+static void find_glitch_option(void) {
+#if NGHTTP2_VERSION_NUM >= 0x014300
+    // dlsym does not see a library that is linked statically.
+    set_glitch_rate_limit = nghttp2_option_set_glitch_rate_limit;
+#else
+    set_glitch_rate_limit = dlsym(RTLD_DEFAULT, "nghttp2_option_set_glitch_rate_limit");
+#endif
+}
+
+// nghttp2 1.67 and 1.68 count each DATA frame of a cancelled stream as abuse, so skipping bodies would close
+// the connection. `http2_receive` has its own limit on floods.
+static void lift_glitch_limit(nghttp2_option *options) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, find_glitch_option);
+    if (set_glitch_rate_limit != NULL) set_glitch_rate_limit(options, UINT32_MAX, UINT32_MAX);
+}
+
 static int open_session(mocra_loop *loop, http2_session *session) {
     nghttp2_mem memory = {
         .mem_user_data = loop->slabs, .malloc = take, .free = give, .calloc = take_zeroed, .realloc = resize};
@@ -74,6 +99,7 @@ static int open_session(mocra_loop *loop, http2_session *session) {
     // Windows are reopened manually, once the content has been consumed.
     nghttp2_option_set_no_auto_window_update(options, 1);
     nghttp2_option_set_no_closed_streams(options, 1);
+    lift_glitch_limit(options);
 #if NGHTTP2_VERSION_NUM >= 0x013200
     // Browsers accept white space around a header value. The head parser trims it.
     nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(options, 1);

@@ -306,6 +306,11 @@ void mocra_fetch_release(mocra_loop *loop, uint64_t token);
 
 // The version of the c-ares that is loaded.
 const char *mocra_dns_library_version(void);
+// The same for nghttp2.
+const char *mocra_http2_library_version(void);
+
+// The path of the distribution's bundle of certificate authorities, or NULL if none is readable.
+const char *mocra_tls_system_bundle(void);
 
 // Milliseconds since 1970 on the wall clock.
 int64_t mocra_wall_clock_ms(void);

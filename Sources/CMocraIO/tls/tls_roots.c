@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "tls_private.h"
 
@@ -112,19 +113,26 @@ static bool add_bundle(X509_STORE *store, const char *path) {
            X509_STORE_load_file_ex(store, path, tls_library(), NULL) == 1;
 }
 
-static void add_default_bundle(X509_STORE *store) {
-    static const char *const others[] = {
+const char *mocra_tls_system_bundle(void) {
+    static const char *const paths[] = {
         "/etc/ssl/certs/ca-certificates.crt",                 // Debian
         "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",  // Red Hat and Fedora
         "/etc/pki/tls/certs/ca-bundle.crt",                   // their older path
         "/etc/ssl/ca-bundle.pem",                             // SUSE
+        "/etc/ssl/cert.pem",                                  // Alpine
     };
+    for (size_t i = 0; i < sizeof(paths) / sizeof(*paths); i++)
+        if (access(paths[i], R_OK) == 0) return paths[i];
+    return NULL;
+}
+
+static void add_default_bundle(X509_STORE *store) {
     const char *named = secure_getenv(X509_get_default_cert_file_env());
     if (add_bundle(store, named != NULL ? named : X509_get_default_cert_file()) || named != NULL) return;
     // A distribution's OpenSSL knows its own path. The release archive's has this one, on any distribution.
     if (strcmp(X509_get_default_cert_file(), "/etc/ssl/cert.pem") != 0) return;
-    for (size_t i = 0; i < sizeof(others) / sizeof(*others); i++)
-        if (add_bundle(store, others[i])) return;
+    const char *bundle = mocra_tls_system_bundle();
+    if (bundle != NULL) (void)add_bundle(store, bundle);
 }
 
 // As X509_STORE_set_default_paths, which also searches the CA directory as an OSSL_STORE. That finds the same

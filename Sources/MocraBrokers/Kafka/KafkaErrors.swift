@@ -98,7 +98,7 @@ final class KafkaErrors: Sendable {
             guard usesSCRAM, rd_kafka_version() < Self.scramFixedVersion else {
                 return .refused("\(text); check username, password_file and sasl.mechanism")
             }
-            let version = unsafe String(cString: rd_kafka_version_str())
+            let version = Brokers.kafkaVersion
             return .refused(
                 "\(text); with librdkafka \(version), SCRAM fails against Kafka 4 even if the password is"
                     + " right: install librdkafka 2.6.1 or later, or use PLAIN over TLS")
@@ -139,4 +139,8 @@ extension rd_kafka_resp_err_t {
         return Self.retriable.contains(rawValue) || Self.recoverable.contains(rawValue)
             || rawValue > Self.lastKnown
     }
+}
+
+extension Brokers {
+    package static var kafkaVersion: String { unsafe String(cString: rd_kafka_version_str()) }
 }

@@ -65,12 +65,16 @@ struct KafkaSettings: Sendable {
     }
 
     func member(_ options: GroupOptions) -> Properties {
-        properties(
-            defaults: [
-                // Only the partitions that move are revoked when a node joins or leaves.
-                ("partition.assignment.strategy", "cooperative-sticky"),
-                ("session.timeout.ms", "\(options.sessionTimeoutMs)"),
-                ("heartbeat.interval.ms", "\(min(1_000, options.sessionTimeoutMs / 6))"),
+        let classic: Properties = [
+            // Only the partitions that move are revoked when a node joins or leaves.
+            ("partition.assignment.strategy", "cooperative-sticky"),
+            ("session.timeout.ms", "\(options.sessionTimeoutMs)"),
+            ("heartbeat.interval.ms", "\(min(1_000, options.sessionTimeoutMs / 6))"),
+        ]
+        // With Kafka 4's protocol (KIP-848) the broker decides these, and librdkafka refuses them.
+        let isClassic = configuration.properties["group.protocol"]?.lowercased() != "consumer"
+        return properties(
+            defaults: (isClassic ? classic : []) + [
                 // The prefetch limits apply to each partition.
                 ("queued.min.messages", "10000"), ("queued.max.messages.kbytes", "4096"),
                 // The usual default, which librdkafka would lower to the size of one partition's queue.

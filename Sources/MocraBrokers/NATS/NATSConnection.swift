@@ -145,9 +145,7 @@ import MocraConfiguration
 
     /// libnats does not load the system's certificate authorities by itself.
     private static var systemAuthorities: String? {
-        let paths = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"]
-        return unsafe getenv("SSL_CERT_FILE").map { unsafe String(cString: $0) }
-            ?? paths.first { unsafe access($0, R_OK) == 0 }
+        unsafe getenv("SSL_CERT_FILE").map { unsafe String(cString: $0) } ?? LinkedLibraries.systemCABundle
     }
 }
 

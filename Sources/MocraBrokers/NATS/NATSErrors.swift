@@ -73,3 +73,7 @@ enum NATSErrors {
         }
     }
 }
+
+extension Brokers {
+    package static var natsVersion: String { unsafe String(cString: nats_GetVersion()) }
+}

@@ -11,7 +11,7 @@ package enum LinkedLibraries {
         }
         return unsafe [
             ("OpenSSL", text(OpenSSL_version(OPENSSL_VERSION_STRING))), ("zlib", text(zlibVersion())),
-            ("zstd", text(ZSTD_versionString())), ("c-ares", dnsVersion),
+            ("zstd", text(ZSTD_versionString())), ("c-ares", dnsVersion), ("nghttp2", http2Version),
         ]
     }
 }
