@@ -44,8 +44,5 @@ struct BrowserSettings: Sendable {
         if executable?.hasPrefix("/") == false { keys.reject("executable", "accepted: an absolute path") }
     }
 
-    /// By default one per core, as far as their limits fit into half of the memory.
-    var browsersMax: Int {
-        browsers ?? max(1, min(ProcessorCount.available, UsableMemory.bytes / 2 / memoryBytesMax))
-    }
+    var browsersMax: Int { browsers ?? ResourcePlan.process.browsers(ofBytes: memoryBytesMax) }
 }

@@ -120,8 +120,10 @@ extension EngineConfiguration {
 
     /// Settings that are accepted but have no effect, one line each.
     package var warnings: [String] {
-        guard channel.minidTime != nil else { return [] }
-        return ["channel_config.minid_time has no effect, because identifiers are UUIDv7: remove it"]
+        let obsolete = channel.minidTime.map { _ in
+            "channel_config.minid_time has no effect, because identifiers are UUIDv7: remove it"
+        }
+        return [obsolete, resourceWarning].compactMap(\.self)
     }
 }
 

@@ -19,7 +19,8 @@ extension EngineConfiguration {
                 + " most one per 512 MiB of memory."),
         ConfigurationKey(
             "node.parser_threads", .number(\.node.parserThreads, 0...256, .count),
-            "Number of threads that parse pages too large for an I/O loop. 0 means one per usable CPU."),
+            "Number of threads that parse pages too large for an I/O loop. 0 means one per usable CPU, as"
+                + " far as memory allows."),
         ConfigurationKey(
             "node.data_dir", .text(\.node.dataDirectory, lengthMax: 4_096),
             "Directory for persistent state."),
@@ -49,7 +50,7 @@ extension EngineConfiguration {
             "Timeout between two reads of a response."),
         ConfigurationKey(
             "download_config.pool_size", .optionalNumber(\.download.poolSize, 1...100_000, .count),
-            "Maximum connections per I/O loop. If unset, 1024 to 8192, depending on ulimit -n and memory."),
+            "Maximum connections per I/O loop. If unset, 256 to 8192, depending on ulimit -n and memory."),
         ConfigurationKey(
             "download_config.pool_per_host", .number(\.download.fetch.poolPerHost, 1...100_000, .count),
             "Maximum connections to one host per I/O loop."),
@@ -241,9 +242,10 @@ extension EngineConfiguration {
             "frontier.max_url_length", .number(\.frontier.maxURLLength, 16...65_536, .bytes),
             "Maximum URL length. Longer URLs are skipped."),
         ConfigurationKey(
-            "frontier.memory_budget_mb", .number(\.frontier.memoryBudgetMb, 1...1_048_576, .count),
+            "frontier.memory_budget_mb",
+            .optionalNumber(\.frontier.explicitMemoryBudgetMb, 1...1_048_576, .count),
             "Approximate memory for queued URLs, in MiB. A persistent run stores the rest on disk."
-                + " The default grows to 64 per I/O loop."),
+                + " If unset, mocra config plan shows it."),
         ConfigurationKey(
             "frontier.strip_session_ids", .boolean(\.frontier.stripSessionIDs),
             "Remove session ids, such as PHPSESSID, from the links of HTML pages."),
@@ -323,8 +325,8 @@ extension EngineConfiguration {
             },
             "Whether a commit waits for the disk (\"fsync\") or only for the operating system (\"async\")."),
         ConfigurationKey(
-            "store.block_cache_mb", .number(\.store.blockCacheMb, 1...1_048_576, .count),
-            "Size of the RocksDB block cache, in MiB."),
+            "store.block_cache_mb", .optionalNumber(\.store.explicitBlockCacheMb, 1...1_048_576, .count),
+            "Size of the RocksDB block cache, in MiB. If unset, mocra config plan shows it."),
         ConfigurationKey(
             "store.wal_bytes_max", .number(\.store.walBytesMax, (1 << 20)...(1 << 40), .bytes),
             "Size at which the write-ahead log is flushed and truncated."),

@@ -37,7 +37,7 @@ public struct EngineConfiguration: Sendable, Equatable {
 public struct NodeConfiguration: Sendable, Equatable {
     /// The number of I/O loops. 0 means one per usable CPU, and at most one per 512 MiB of memory.
     public var ioThreads = 0
-    /// Threads that parse large pages; 0 means one per core.
+    /// Threads that parse large pages; 0 means one per usable CPU, as far as memory allows.
     public var parserThreads = 0
     /// The directory for persistent state.
     public var dataDirectory = "./data"
@@ -161,7 +161,13 @@ public struct FrontierConfiguration: Sendable, Equatable {
     /// Whether session ids are removed from the links of HTML pages.
     public var stripSessionIDs = true
     /// Approximate memory for queued URLs. A persistent run keeps the rest on disk. Units: MiB.
-    public var memoryBudgetMb = 256
+    ///
+    /// Until it is set, a run derives the size from its CPUs and memory.
+    public var memoryBudgetMb: Int {
+        get { explicitMemoryBudgetMb ?? 256 }
+        set { explicitMemoryBudgetMb = newValue }
+    }
+    var explicitMemoryBudgetMb: Int?
     public var strategy = FrontierStrategy.breadth
     /// Regular expressions. A discovered URL must match one of `include`, unless that is empty, and none of
     /// `exclude`.
@@ -258,7 +264,13 @@ public enum SyncMode: String, Sendable, CaseIterable {
 public struct StoreConfiguration: Sendable, Equatable {
     public var syncMode = SyncMode.fsync
     /// The size of RocksDB's block cache. Units: MiB.
-    public var blockCacheMb = 128
+    ///
+    /// Until it is set, a run derives the size from its CPUs and memory.
+    public var blockCacheMb: Int {
+        get { explicitBlockCacheMb ?? 128 }
+        set { explicitBlockCacheMb = newValue }
+    }
+    var explicitBlockCacheMb: Int?
     /// The size at which the write-ahead log is truncated. Units: bytes.
     public var walBytesMax = 512 << 20
     /// Fetching pauses while less disk space is free. Units: bytes.

@@ -1,4 +1,5 @@
 package import ArgumentParser
+internal import CMocraOS
 internal import Glibc
 package import MocraEngine
 internal import Synchronization
@@ -21,6 +22,7 @@ package enum Program {
         // A closed pipe should be a write error, and not kill the process.
         signal(SIGPIPE, SIG_IGN)
         raiseDescriptorLimit()
+        limitAllocator()
         do {
             var command = try root.parseAsRoot()
             try useSuffixList()
@@ -51,6 +53,12 @@ package enum Program {
         limit.rlim_cur = limit.rlim_max
         // If this fails, the pool is sized for the limit as it is.
         unsafe setrlimit(resource, &limit)
+    }
+
+    /// glibc sizes its arenas by the machine's CPUs, whatever the container's memory.
+    private static func limitAllocator() {
+        guard let (arenas, keptBytes) = ResourcePlan.process.allocator else { return }
+        mocra_allocator_limit(Int32(arenas), Int32(keptBytes))
     }
 
     /// Prints an error on one line, and exits with its code.

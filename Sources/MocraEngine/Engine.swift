@@ -217,7 +217,7 @@ public final class Engine: Sendable {
     }
 
     @inline(never) private func startOwnLoops() throws(EngineError) -> RingDownloader {
-        let count = configuration.loopCount
+        let count = configuration.resources.loops
         let fetch = configuration.fetchSettings(loops: count)
         return try start { () throws(FetchError) in try RingDownloader(fetch, loops: count) }
     }
@@ -225,9 +225,9 @@ public final class Engine: Sendable {
     @inline(never) private func borrowLoops(of runtime: CrawlRuntime, _ plan: RunPlan, _ options: RunOptions)
         throws(EngineError) -> PooledDownloader
     {
-        let count = configuration.loopCount
+        let count = configuration.resources.loops
         let settings = LoopPool.Settings(
-            configuration.fetchSettings(loops: count), loops: count, parsers: configuration.parserCount)
+            configuration.fetchSettings(loops: count), loops: count, parsers: configuration.resources.parsers)
         return try start { () throws(FetchError) in
             try runtime.loops.downloader(
                 for: settings, isExclusive: options.needsOwnLoops, part: options.part,

@@ -216,6 +216,7 @@ final class Run: Sendable {
         if isPeriodic {
             state?.tick(at: now)
             context.durable?.sieve.tick()
+            context.storeStalls.sample(isStalled: state?.store.isStalled == true)
             workflows.releaseExpired()
         }
         guard let timeLimit, context.coordinator.stopCause == nil else { return deadline }

@@ -29,7 +29,7 @@ import CRocksDB
         unsafe database = Self.databaseOptions(options, recovery)
         unsafe defaults = rocksdb_options_create()
         unsafe tables = StoreTable.allCases.map { [cache] table in
-            unsafe Self.tableOptions(table, cache, compresses: compresses, options.tableBufferBytesMax)
+            unsafe Self.tableOptions(table, cache, compresses: compresses, options)
         }
     }
 
@@ -71,7 +71,7 @@ import CRocksDB
         unsafe rocksdb_options_set_allow_concurrent_memtable_write(result, 1)
         unsafe rocksdb_options_set_enable_write_thread_adaptive_yield(result, 0)
         // A quarter of the jobs are flushes, and the others compactions.
-        unsafe rocksdb_options_set_max_background_jobs(result, Int32(max(2, ProcessorCount.available / 4)))
+        unsafe rocksdb_options_set_max_background_jobs(result, Int32(ResourcePlan.process.storeJobs))
         unsafe rocksdb_options_set_max_total_wal_size(result, UInt64(options.walBytesMax))
         unsafe rocksdb_options_set_db_write_buffer_size(result, options.writeBufferBytesMax)
         // Sync table files incrementally, so that a commit's fsync does not wait for their backlog.
@@ -95,7 +95,7 @@ import CRocksDB
     }
 
     private static func tableOptions(
-        _ table: StoreTable, _ cache: OpaquePointer, compresses: Bool, _ bufferBytesMax: Int?
+        _ table: StoreTable, _ cache: OpaquePointer, compresses: Bool, _ options: StoreOptions
     ) -> OpaquePointer {
         let result = unsafe rocksdb_options_create()!
         let blocks = unsafe rocksdb_block_based_options_create()!
@@ -136,7 +136,10 @@ import CRocksDB
             unsafe rocksdb_options_set_compression(result, compresses ? lz4 : noCompression)
             unsafe rocksdb_options_set_write_buffer_size(result, 16 << 20)
         }
-        if let bufferBytesMax { unsafe rocksdb_options_set_write_buffer_size(result, bufferBytesMax) }
+        // The sizes above suit a total of 80 MiB.
+        let scale: Int = max(1, options.writeBufferBytesMax / (80 << 20))
+        let bufferBytes: Int = unsafe rocksdb_options_get_write_buffer_size(result) * scale
+        unsafe rocksdb_options_set_write_buffer_size(result, options.tableBufferBytesMax ?? bufferBytes)
         unsafe rocksdb_options_set_block_based_table_factory(result, blocks)
         return unsafe result
     }

@@ -32,6 +32,8 @@ import Synchronization
     /// The buffers that no write is using.
     private let idleBuffers = Mutex<[WriteBuffer]>([])
     private let isClosed = Atomic<Bool>(false)
+    /// Keeps the store open while `isStalled` reads it.
+    private let closing: Mutex<Void> = Mutex(())
     private let logBytesLeftMax: Int
 
     /// Opens the store, creating it if the directory is missing or empty.
@@ -155,6 +157,16 @@ import Synchronization
         (try? directory.bytesOnDisk()) ?? 0
     }
 
+    package var isStalled: Bool {
+        closing.withLock { _ in
+            guard !isClosed.load(ordering: .relaxed) else { return false }
+            return ["rocksdb.is-write-stopped", "rocksdb.actual-delayed-write-rate"].contains { name in
+                var value: UInt64 = 0
+                return unsafe rocksdb_property_int(database, name, &value) == 0 && value > 0
+            }
+        }
+    }
+
     /// Creates a checkpoint in a new directory on the same file system. Files are hard-linked, so it is
     /// cheap. Reads and writes may continue.
     package func checkpoint(to target: String) throws(StoreError) {
@@ -168,7 +180,8 @@ import Synchronization
     }
 
     package func close() {
-        guard !isClosed.exchange(true, ordering: .acquiringAndReleasing) else { return }
+        let wasClosed = closing.withLock { _ in isClosed.exchange(true, ordering: .acquiringAndReleasing) }
+        guard !wasClosed else { return }
         // RocksDB 7.8 fails an assertion, enabled in Debian's build, when it closes a log whose last write
         // failed. Leak the handles instead. The next process recovers from the disk.
         guard failure.withLock({ $0 == nil }), writeOutLog() else {

@@ -32,6 +32,7 @@ package final class RunStore: Store {
     private let isClosed = Atomic<Bool>(false)
 
     package var bytesOnDisk: Int { database.bytesOnDisk }
+    package var isStalled: Bool { database.isStalled }
     package var host: any RunStoreHost { shared }
 
     /// Ownership: takes over one reference to `shared`, which `close` releases.

@@ -35,11 +35,16 @@ package protocol Store: AnyObject, Sendable {
     /// The approximate size of the store on disk. Units: bytes.
     var bytesOnDisk: Int { get }
 
+    /// Whether writes are being delayed until flushes or compactions catch up. False after `close`.
+    var isStalled: Bool { get }
+
     /// Releases all resources. Call it once, after all reads and writes have finished.
     func close()
 }
 
 extension Store {
+    package var isStalled: Bool { false }
+
     /// A copy of the value under a key; nil when there is none.
     package func value(_ table: StoreTable, _ key: [UInt8]) throws(StoreError) -> [UInt8]? {
         unsafe try read(table, key.span.bytes) { value -> [UInt8]? in

@@ -9,14 +9,14 @@ package enum StoreSyncMode: String, Sendable, CaseIterable {
 /// Settings of a store on disk.
 package struct StoreOptions: Sendable, Equatable {
     /// The size of the block cache, which all tables share. Units: bytes.
-    package var blockCacheBytes = 128 << 20
+    package var blockCacheBytes: Int = ResourcePlan.process.blockCacheBytes
     /// The write-ahead log size that triggers a flush. Units: bytes.
     package var walBytesMax = 512 << 20
     /// The largest log to leave on close. A larger one is flushed, so that the next start need not replay it.
     /// Replaying the default takes about a second. Units: bytes.
     package var logBytesLeftMax = 64 << 20
     /// The total size of all memtables. Units: bytes.
-    package var writeBufferBytesMax = 80 << 20
+    package var writeBufferBytesMax: Int = ResourcePlan.process.memtableBytes
     /// The size of one table's memtable; nil uses the table's default. Units: bytes.
     package var tableBufferBytesMax: Int?
     /// The key of an encrypted store. Opening a store sets it.

@@ -6,7 +6,7 @@ package final class BlockingPool: Sendable {
     package static let disk = BlockingPool(name: "mocra-disk", threadsMax: 4)
     /// For hashing and compression. Its jobs must not wait for each other.
     static let encoding: BlockingPool = BlockingPool(
-        name: "mocra-encode", threadsMax: ProcessorCount.available)
+        name: "mocra-encode", threadsMax: ResourcePlan.process.encoders)
 
     typealias Job = @Sendable () -> Void
 

@@ -25,7 +25,7 @@ package final class OrderedJobs<Value: Sendable>: Sendable {
     package var count: Int { slots.withLock { $0.count } }
 
     /// Whether there are enough jobs to keep every core busy.
-    package var isFull: Bool { count >= 2 * ProcessorCount.available }
+    package var isFull: Bool { count >= 2 * ResourcePlan.process.encoders }
 
     /// Whether `takeFinished` has a result.
     package var hasFinished: Bool { slots.withLock { $0.first?.isFinished ?? false } }

@@ -16,7 +16,7 @@ struct ConfigurationCommand: AsyncParsableCommand {
             Example: mocra config check mocra.toml
             Example: mocra config show mocra.toml --set politeness.delay_ms=250
             """,
-        subcommands: [Check.self, Show.self, Schema.self, Reference.self, Migrate.self])
+        subcommands: [Check.self, Show.self, Plan.self, Schema.self, Reference.self, Migrate.self])
 
     struct Check: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
@@ -97,6 +97,42 @@ struct ConfigurationCommand: AsyncParsableCommand {
             var layers = ConfigurationLayers(file: file)
             try layers.set(set)
             for line in layers.lines(changed: changed) { print(line) }
+        }
+    }
+
+    struct Plan: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "plan", abstract: "Print the thread counts and memory budgets for this machine.",
+            discussion: "Example: mocra config plan mocra.toml")
+
+        @Argument(help: ArgumentHelp("Configuration file.", valueName: "file"))
+        var file: String?
+        @Option(
+            name: .long, parsing: .unconditionalSingleValue,
+            help: ArgumentHelp("Override a configuration key. Repeatable.", valueName: "key=value"))
+        var set: [String] = []
+
+        func run() throws {
+            var layers = ConfigurationLayers(file: file)
+            try layers.set(set)
+            let plan = layers.configuration.resources
+            let usable = plan.resources
+            print(
+                "\(HumanText.count(usable.cpus, "CPU")), \(usable.memoryBytes >> 20) MiB of memory,"
+                    + " \(usable.descriptors) descriptors\n")
+            for budget in plan.budgets { printRow(budget.name, budget.count, budget.bytes) }
+            printRow("total", nil, plan.totalBytes)
+            printRow("margin", nil, usable.memoryBytes - plan.totalBytes)
+            printRow("  for converters", plan.converters, plan.converters * plan.converterBytes)
+            for warning in layers.configuration.warnings { Terminal.printError("warning: \(warning)") }
+        }
+
+        private func printRow(_ name: String, _ count: Int?, _ bytes: Int) {
+            var line = name
+            for (cell, end) in [(count?.description ?? "", 28), ("\(bytes >> 20) MiB", 42)] {
+                line += String(repeating: " ", count: max(1, end - line.count - cell.count)) + cell
+            }
+            print(line)
         }
     }
 

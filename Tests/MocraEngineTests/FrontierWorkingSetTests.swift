@@ -307,16 +307,6 @@ struct FrontierWorkingSetTests {
         #expect(try frontier.crawl() == "http://h128.test/urgent")
     }
 
-    @Test(arguments: [
-        (1, 20_000, 16_384, 8_192), (4, 20_000, 16_384, 3_750), (1, 1_024, 16_384, 1_024),
-        (1, 1 << 20, 1_024, 4_096), (16, 20_000, 16_384, 1_024),
-    ])
-    func `the default connection pool size depends on descriptors and memory`(
-        loops: Int, files: Int, mib: Int, size: Int
-    ) {
-        #expect(PoolSize.automatic(loops: loops, descriptors: files, memoryBytes: mib << 20) == size)
-    }
-
     @Test func `an explicit pool_size is kept, even if it equals the fetcher's default`() throws {
         var configuration = EngineConfiguration()
         #expect(configuration.download.poolSize == nil)

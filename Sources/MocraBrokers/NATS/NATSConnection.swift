@@ -2,6 +2,7 @@ import CNats
 import FoundationEssentials
 import Glibc
 import MocraConfiguration
+import MocraFastPath
 
 /// One connection to a NATS server. It never reconnects: ``NATSConnector`` replaces it.
 ///

@@ -38,7 +38,9 @@ internal import Synchronization
             throw .cannotOpen(path: name, reason: "another run is writing it")
         }
         self.name = name
-        unsafe encoder = mocra_parquet_new(descriptor, mocra_parquet_default_limits())
+        var limits = mocra_parquet_default_limits()
+        limits.group_bytes = ResourcePlan.process.rowGroupBytes
+        unsafe encoder = mocra_parquet_new(descriptor, limits)
         state = Mutex(State(descriptor: descriptor))
         unsafe mocra_parquet_set_runner(encoder) { count, job, context in
             let jobs = OrderedJobs<Void>()

@@ -13,11 +13,19 @@ public final class RingDownloader: Downloader {
         lanes = fetcher.loops.map(RingLane.init)
     }
 
-    /// Names the driver if it is not io_uring.
+    /// Names the driver if any loop does not use io_uring.
     public func notice() async -> RunNotice? {
-        let statistics = await fetcher.loops.first?.statistics()
-        guard let statistics, let reason = statistics.driverReason else { return nil }
-        return RunNotice(url: "", kind: "driver", message: "\(statistics.driver.rawValue) is used: \(reason)")
+        var reasons: [String?] = []
+        for loop in fetcher.loops { reasons.append(await loop.statistics()?.driverReason) }
+        return Self.notice(epollReasons: reasons)
+    }
+
+    /// - Parameter epollReasons: For each loop, why it uses epoll, or nil if it does not.
+    static func notice(epollReasons: [String?]) -> RunNotice? {
+        let reasons = epollReasons.compactMap(\.self)
+        guard let reason = reasons.first else { return nil }
+        let share = reasons.count < epollReasons.count ? " by \(reasons.count) of \(epollReasons.count) loops" : ""
+        return RunNotice(url: "", kind: "driver", message: "epoll is used\(share): \(reason)")
     }
 
     public func shutdown() async {

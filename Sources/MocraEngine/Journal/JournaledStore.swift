@@ -9,6 +9,7 @@ final class JournaledStore: Store {
     }
 
     var bytesOnDisk: Int { journal.local.bytesOnDisk }
+    var isStalled: Bool { journal.local.isStalled }
 
     func write(_ batch: StoreBatch, durably: Bool) throws(StoreError) {
         do throws(JournalError) {

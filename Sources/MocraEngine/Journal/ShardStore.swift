@@ -73,10 +73,7 @@ package final class ShardStore: RunStoreHost {
     /// Opens the database that holds a node's copies of shards.
     package static func openCache(_ configuration: EngineConfiguration) throws(StoreError) -> any Store {
         let path = "\(configuration.node.dataDirectory)/\(cacheDirectoryName)/store"
-        var options = StoreOptions()
-        options.blockCacheBytes = configuration.store.blockCacheMb << 20
-        options.walBytesMax = configuration.store.walBytesMax
-        let cache = try RocksDBStore(path: path, options: options)
+        let cache = try RocksDBStore(path: path, options: StoreOptions(configuration))
         // Without a boot id, every crash of the process is treated as a crash of the machine.
         try ShardCopy.beginSession(in: cache, bootID: try? OwnedFile.read("/proc/sys/kernel/random/boot_id"))
         return cache

@@ -4,7 +4,7 @@ internal import Glibc
 /// An external program that converts documents: its command, its limits and its errors.
 struct ConverterProgram: Sendable {
     static let timeoutSeconds = 20
-    private static let memoryBytesMax = 1 << 30
+    private static let memoryBytesMax: Int = ResourcePlan.process.converterBytes
 
     /// Words separated by spaces.
     let command: String
@@ -16,7 +16,9 @@ struct ConverterProgram: Sendable {
 
     /// Nil for a format without a converter.
     init?(for format: DocumentFormat) {
-        let pandoc = "pandoc +RTS -M896m -RTS --sandbox --quiet --standalone --mathml --wrap=none --to=html"
+        let heapMb: Int = (Self.memoryBytesMax >> 20) / 8 * 7
+        let pandoc =
+            "pandoc +RTS -M\(heapMb)m -RTS --sandbox --quiet --standalone --mathml --wrap=none --to=html"
         switch format {
         // With "-" as its input, pdftotext would copy the whole file into memory.
         case .pdf: command = "pdftotext -bbox-layout -enc UTF-8 /proc/self/fd/0 -"
@@ -27,14 +29,14 @@ struct ConverterProgram: Sendable {
         }
         isPDF = format == .pdf
         // The positions of a PDF's words take about 100 bytes each.
-        outputBytesMax = format == .pdf ? 256 << 20 : 32 << 20
+        outputBytesMax = format == .pdf ? Self.memoryBytesMax / 4 : 32 << 20
     }
 
     /// pandoc's runtime reserves a terabyte of addresses, so only the memory that it can write to is limited.
     /// The CPU limit ends a process that outlives a crashed crawl.
     var limits: mocra_converter_limits {
         mocra_converter_limits(
-            address_bytes: isPDF ? UInt64(Self.memoryBytesMax) : UInt64.max,
+            address_bytes: isPDF ? 1 << 30 : UInt64.max,
             data_bytes: UInt64(Self.memoryBytesMax), output_bytes: UInt64(outputBytesMax),
             cpu_seconds: UInt64(Self.timeoutSeconds + 1))
     }

@@ -16,7 +16,7 @@ package enum DocumentConverter {
     }
 
     private static let pool = BlockingPool(
-        name: "mocra-convert", threadsMax: max(1, ProcessorCount.available))
+        name: "mocra-convert", threadsMax: ResourcePlan.process.converters)
 
     /// Converts a document in a child process. Cancelling the task kills the process.
     package static func convert(

@@ -111,7 +111,7 @@ import MocraFastPath
         let load = LoadLimitMachine(
             limitMax: limits.workersMax,
             context.lifeCycle.handover == nil ? .run(lanes: limits.laneCount) : .shard)
-        admission = AdmissionMachine(process: ProcessMachine(load))
+        admission = AdmissionMachine(process: ProcessMachine(load, sinkBytesMax: context.limits.sinkBytesMax))
         deadlines = ModuleDeadlines(lane, timeoutMs: limits.moduleTimeoutMs, pulse: pulse)
         hostAlarm = LaneAlarm(lane)
         memory = context.queueMemory.map(MemoryBudget.Share.init)

@@ -5,8 +5,8 @@ import MocraFastPath
 struct ProcessMachine {
     /// Enough for the pages of one disk sync.
     private static let sinkWaitsMax: Int = 128
-    private static let sinkBytesMax: Int = 64 << 20
 
+    private let sinkBytesMax: Int
     var load: LoadLimitMachine
     /// How many stages can take no more pages for now.
     var saturatedStages: Int = 0
@@ -16,7 +16,10 @@ struct ProcessMachine {
     private(set) var sinkWaits: Int = 0
     private var sinkBytes: Int = 0
 
-    init(_ load: LoadLimitMachine) { self.load = load }
+    init(_ load: LoadLimitMachine, sinkBytesMax: Int = 64 << 20) {
+        self.load = load
+        self.sinkBytesMax = sinkBytesMax
+    }
 
     /// - Parameter bytes: The size of the body that the sink holds meanwhile.
     mutating func beginSinkWait(bytes: Int = 0) {
@@ -32,7 +35,7 @@ struct ProcessMachine {
         sinkBytes -= bytes
     }
 
-    var isSinkFull: Bool { sinkWaits >= Self.sinkWaitsMax || sinkBytes >= Self.sinkBytesMax }
+    var isSinkFull: Bool { sinkWaits >= Self.sinkWaitsMax || sinkBytes >= sinkBytesMax }
 
     func hold(_ facts: AdmissionMachine.Facts, at now: @autoclosure () -> LoopInstant) -> LaneHold? {
         if facts.isSuspended { return LaneHold(reason: .suspended) }

@@ -25,7 +25,7 @@ package final class CrawlRuntime: Sendable {
         _ configuration: EngineConfiguration, onFailure: @escaping @Sendable (StoreError) -> Void
     ) throws(StoreError) {
         store = try SharedStore(
-            dataDirectory: configuration.node.dataDirectory, options: StoreOptions(configuration.store),
+            dataDirectory: configuration.node.dataDirectory, options: StoreOptions(configuration),
             onFailure: onFailure)
         leases = try LeaseFile(
             path: "\(configuration.node.dataDirectory)/\(SharedStore.directoryName)/leases")
@@ -67,13 +67,5 @@ package final class CrawlRuntime: Sendable {
     package func close() async {
         await loops.retireAll()
         await store.close()
-    }
-}
-
-extension StoreOptions {
-    init(_ configuration: StoreConfiguration) {
-        self.init()
-        blockCacheBytes = configuration.blockCacheMb << 20
-        walBytesMax = configuration.walBytesMax
     }
 }

@@ -11,21 +11,18 @@ enum DescriptorLimit {
         else {
             return .store(error)
         }
-        var limit = rlimit()
-        _ = unsafe getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
-        return .descriptors(limit: Int(clamping: limit.rlim_cur), open: Int(clamping: limit.rlim_cur))
+        let limit = ProcessResources.current.descriptors
+        return .descriptors(limit: limit, open: limit)
     }
 
     /// Refuses a run that could open fewer than `connectionsMin` connections.
     ///
     /// Errors: `EngineError.descriptors`.
     static func check() throws(EngineError) {
-        var limit = rlimit()
-        guard unsafe getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else { return }
         // `open` returns the lowest free descriptor, which approximates the number in use.
         let next = unsafe open("/dev/null", O_RDONLY | O_CLOEXEC)
         if next >= 0 { close(next) }
-        let most = Int(clamping: limit.rlim_cur)
+        let most = ProcessResources.current.descriptors
         let used = next >= 0 ? Int(next) : most
         // The descriptors that the fetch client reserves for the rest of the process (`descriptors.c`).
         let left = min(most / 8, 64)

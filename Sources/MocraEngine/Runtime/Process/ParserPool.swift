@@ -22,25 +22,40 @@ final class ParserPool: Sendable {
     /// loop for 0.5 ms or more. The two thread hops cost much less: 43 µs each to a sleeping thread.
     static let bodyBytesMin = 256 << 10
 
-    private let threads: [ParserThread]
-    private let next = Atomic<Int>(0)
+    private let threadsMax: Int
+    /// The threads that have started, each with its number of unfinished calls.
+    private let threads: Mutex<[(thread: ParserThread, calls: Int)]> = Mutex([])
 
     init(threads count: Int) {
         precondition(count > 0)
-        threads = (0..<count).map { ParserThread(name: "mocra-parse-\($0)") }
+        threadsMax = count
     }
 
     /// Makes the call on one of the threads. Ownership: the response ends there.
     @inline(never)
     func run(_ response: consuming Response, _ turn: ParserTurn, _ call: StepCall) async throws -> NodeOutput
     {
-        let index = next.wrappingAdd(1, ordering: .relaxed).oldValue
-        return try await threads[Int(UInt(bitPattern: index) % UInt(threads.count))].run(response, turn, call)
+        let (index, thread) = takeThread()
+        defer { threads.withLock { $0[index].calls -= 1 } }
+        return try await thread.run(response, turn, call)
     }
 
     /// Stops the threads. No call may be in progress.
     func stop() {
-        for thread in threads { thread.stop() }
+        for entry in threads.withLock({ $0 }) { entry.thread.stop() }
+    }
+
+    /// The first of the least busy threads. A thread's malloc arena keeps the memory of its pages, so another
+    /// one starts only when all are busy.
+    private func takeThread() -> (Int, ParserThread) {
+        threads.withLock { threads in
+            if threads.count < threadsMax, threads.allSatisfy({ $0.calls > 0 }) {
+                threads.append((ParserThread(name: "mocra-parse-\(threads.count)"), 0))
+            }
+            let index = threads.indices.min { threads[$0].calls < threads[$1].calls } ?? 0
+            threads[index].calls += 1
+            return (index, threads[index].thread)
+        }
     }
 }
 

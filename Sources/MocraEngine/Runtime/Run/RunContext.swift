@@ -49,6 +49,7 @@ final class RunContext: Sendable {
     let cache: ModuleCache
     let errorWatch: ErrorWatch
     let laneWatch = LaneWatch()
+    let storeStalls: StoreStalls = StoreStalls()
     /// Orders the requests that have no priority of their own. A feature sets it before the lanes exist.
     let defaultPriority: CallbackSlot<@Sendable (PendingRequest) -> Int> = CallbackSlot()
     let linkUse: LinkUseRecord = LinkUseRecord()
@@ -115,7 +116,7 @@ final class RunContext: Sendable {
         sessions = RunSessions(modules, cookies: cookies)
         urlRules = URLRules(plan, sessions, state, keepsRoutes: lifeCycle.keepsRoutes)
         (fetchSlots, queueMemory) = (loops?.slots ?? [], options.runtime?.queueMemory)
-        parserPool = loops?.parsers ?? ParserPool(threads: configuration.parserCount)
+        parserPool = loops?.parsers ?? ParserPool(threads: configuration.resources.parsers)
         telemetry = RunTelemetry(
             events: events, fieldWatch: FieldWatch(events), selectorWatch: SelectorWatch(marks),
             isMetered: configuration.telemetry.metricsEnabled, tracer: options.tracer)

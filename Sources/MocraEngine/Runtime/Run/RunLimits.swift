@@ -7,6 +7,8 @@ final class RunLimits: Sendable {
     let fetch: FetchConfiguration
     /// Each worker has at most one fetch.
     let workersMax: Int
+    /// The size of the bodies that may wait for a sink.
+    let sinkBytesMax: Int
     /// How long a module may have a page or an input before it counts as hung.
     let moduleTimeoutMs: Int
     /// Roughly how many queued URLs a lane of a persistent run has in memory.
@@ -20,11 +22,11 @@ final class RunLimits: Sendable {
         failsHostsEarly: Bool = false, demotesWaste: Bool = false, isStanding: Bool = false
     ) {
         let (loops, share) = lifeCycle.loops(laneCount: laneCount, configuration)
-        let budgetMb = configuration.frontier.memoryBudgetMb
-        let isDefault = budgetMb == FrontierConfiguration().memoryBudgetMb
-        let budgetBytes = (isDefault ? max(budgetMb, 64 * loops) : budgetMb) << 20
+        let resources = configuration.resources(loops: loops)
+        let budgetBytes = resources.queueBytes
         let memoryBytes = max(min(budgetBytes, 4 << 20), budgetBytes / lifeCycle.sharers)
-        let poolSize = configuration.poolSize(loops: loops)
+        let poolSize = resources.connectionsPerLoop
+        sinkBytesMax = resources.archiveBytesPerLoop
         self.laneCount = laneCount
         fetch = configuration.download.fetch
         workersMax = share.of(min(poolSize, RunContext.workersLimit))

@@ -111,22 +111,13 @@ final class RunPlan: Sendable {
 }
 
 extension EngineConfiguration {
-    var loopCount: Int {
-        guard node.ioThreads <= 0 else { return node.ioThreads }
-        return LoopCount.automatic(cpus: ProcessorCount.available, memoryBytes: UsableMemory.bytes)
-    }
-
-    var parserCount: Int { node.parserThreads > 0 ? node.parserThreads : max(1, ProcessorCount.available) }
-
-    /// Connections per loop.
-    func poolSize(loops: Int) -> Int { download.poolSize ?? PoolSize.automatic(loops: loops) }
-
     /// The settings of the fetch client on each of `loops` loops.
     package func fetchSettings(loops: Int) -> FetchConfiguration {
         var fetch = download.fetch
-        (fetch.userAgent, fetch.poolSize) = (download.effectiveUserAgent, poolSize(loops: loops))
-        // Connections, the store and parsing need the rest of the memory.
-        var window = fetch.window ?? FetchWindow(bodyBytesMax: UsableMemory.bytes / 4)
+        let plan = resources(loops: loops)
+        fetch.userAgent = download.effectiveUserAgent
+        fetch.poolSize = plan.connectionsPerLoop
+        var window = fetch.window ?? FetchWindow(bodyBytesMax: plan.bodyBytes)
         window.maxBytesPerS = download.maxBandwidthBytesPerS ?? window.maxBytesPerS
         fetch.window = window
         return fetch

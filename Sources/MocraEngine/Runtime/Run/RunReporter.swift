@@ -25,6 +25,7 @@ struct RunReporter: Sendable {
             progress.counters.warnings.add(contentsOf: incomplete)
         }
         progress.counters.warnings.add(contentsOf: context.fetchRouter.warnings)
+        if let warning = context.storeStalls.warning { progress.counters.warnings.add(warning) }
         context.durable?.intake?.tell(&progress)
         for feature in features { feature.report(to: &progress) }
         for case let source as any WarningSource in context.sinks {

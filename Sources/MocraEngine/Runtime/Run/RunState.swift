@@ -179,11 +179,11 @@ struct RunStateOpener {
             try DataDirectory.prepare(configuration.node.dataDirectory, configuration.encryption)
         }
         return try RunDirectory(configuration.node.dataDirectory)
-            .openForWriting(in: shared, options: StoreOptions(configuration.store))
+            .openForWriting(in: shared, options: StoreOptions(configuration))
     }
 
     /// The memory for hosts' seen logs.
-    private var seenBytesMax: Int { configuration.frontier.memoryBudgetMb << 19 }
+    private var seenBytesMax: Int { configuration.resources.queueBytes / 2 }
 
     private func makeFrontier(_ opening: RunOpening) -> FrontierStore {
         let frontier = FrontierStore(

@@ -69,7 +69,7 @@ struct ShardLifeCycle: RunLifeCycle {
     }
 
     func loops(laneCount: Int, _ configuration: EngineConfiguration) -> (count: Int, share: LoopShare) {
-        let count = configuration.loopCount
+        let count = configuration.resources.loops
         return (count, LoopShare(lanes: (sharers + count - 1) / count))
     }
 

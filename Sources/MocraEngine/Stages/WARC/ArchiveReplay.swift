@@ -60,7 +60,7 @@ public struct ArchiveReplay: Sendable {
     private struct Window {
         typealias Page = Task<(items: ItemBatch, summary: Summary), any Error>
 
-        private static let bytesMax: Int = 256 << 20
+        private static let bytesMax: Int = min(256 << 20, ResourcePlan.process.bodyBytes)
 
         let pagesMax: Int
         let sinks: [any Sink]
@@ -143,7 +143,7 @@ public struct ArchiveReplay: Sendable {
     /// bytes per URL.
     public func run(_ paths: [String], to sinks: [any Sink]) async throws -> Summary {
         let survey = try skim(paths) ?? survey(paths)
-        var window = Window(pagesMax: isConcurrent ? 8 * ProcessorCount.available : 1, sinks: sinks)
+        var window = Window(pagesMax: isConcurrent ? 8 * ResourcePlan.process.parsers : 1, sinks: sinks)
         defer { while let page = window.pages.popFirst() { page.task.cancel() } }
         if let superseded = survey.captures?.superseded, superseded > 0 {
             window.summary.note(
