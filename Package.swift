@@ -301,7 +301,7 @@ let package = Package(
         .target(
             name: "MocraCrawlCommand",
             dependencies: [
-                "MocraEngine", "MocraBrokers", "MocraDemoSite", "MocraWorkers", "CLibArchive",
+                "MocraEngine", "MocraBrokers", "MocraDemoSite", "MocraWorkers", "CLibArchive", "CMocraOS",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: swiftSettings),
@@ -309,7 +309,7 @@ let package = Package(
             name: "mocra",
             dependencies: [
                 "MocraCrawlCommand", "MocraBackup", "MocraBrowser", "MocraConnectors", "MocraNode",
-                "MocraCluster", "MocraRaft", "MocraWorkers",
+                "MocraCluster", "MocraRaft", "MocraWorkers", "MocraBrokers",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: swiftSettings),

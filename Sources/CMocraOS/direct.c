@@ -1,10 +1,10 @@
-// See mocra_direct.h, and O_DIRECT in open(2).
+// See mocra_files.h, and O_DIRECT in open(2).
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "mocra_direct.h"
+#include "mocra_files.h"
 
 enum { WRITE_BYTES_MAX = 4 << 20 };
 
@@ -16,7 +16,8 @@ ssize_t mocra_direct_append(int descriptor, const void *bytes, size_t count) {
     if (file_bytes % page != 0) return write(descriptor, bytes, page - file_bytes % page);
     size_t whole = (count < WRITE_BYTES_MAX ? count : WRITE_BYTES_MAX) / page * page;
     int flags = fcntl(descriptor, F_GETFL);
-    if (flags < 0 || fcntl(descriptor, F_SETFL, flags | O_DIRECT) != 0) return write(descriptor, bytes, count);
+    if (flags < 0 || fcntl(descriptor, F_SETFL, flags | O_DIRECT) != 0)
+        return write(descriptor, bytes, count);
     // Before 2.38, glibc's aligned_alloc reuses freed blocks poorly.
     char *block = malloc(whole + page);
     ssize_t written = -1;

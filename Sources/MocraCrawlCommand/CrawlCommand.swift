@@ -132,6 +132,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         var options = RunOptions(maxTimeMs: try maxTimeMs(), startsAgain: goesOn && hasSeeds)
         options.history.confirmsRemovals = changeOptions.confirmRemovals
         options.history.adoptsRows = changeOptions.adoptRows
+        options.onUploadTrouble = { Terminal.printError("mocra: " + ($0 ?? "uploads have resumed")) }
         if !reporting.quiet { options.onStartProgress = { Terminal.printError("mocra: \($0)") } }
         options.hostOrders = try state.map { HostOrders(try CrawlOverrides(state: $0.path).read()) }
         do {

@@ -23,7 +23,7 @@ extension CrawlPlan {
         else {
             return nil
         }
-        try makeOutputDirectories()
+        try makeOutputDirectories(isResuming: state.map { CrawlState.exists($0) } ?? false)
         let index = checksLinks || content?.dropsDuplicates == true ? try Self.index(state: state) : nil
         return SiteFeatures(
             content: try content?.content(index: index), saving: try files?.saving(),
@@ -43,7 +43,7 @@ extension CrawlPlan {
         }
     }
 
-    private func makeOutputDirectories() throws {
+    private func makeOutputDirectories(isResuming: Bool) throws {
         for case (let flag, let path?) in [
             ("--save", files?.directory), ("--markdown-dir", content?.markdownDirectory),
         ] {
@@ -51,6 +51,8 @@ extension CrawlPlan {
                 do throws(RemoteFileError) {
                     try store.checkWritable(path)
                 } catch {
+                    // The first upload waits for the store.
+                    if isResuming, error.isTransient { continue }
                     throw ExitError(ExitError.failed, "\(flag) \(error)")
                 }
                 continue

@@ -92,6 +92,7 @@ final class Run: Sendable {
         if context.coordinator.noteStop(cause), cause == .asked, context.lifeCycle.isInterruptedByStop {
             wasInterrupted.store(true, ordering: .relaxed)
         }
+        if cause == .asked { context.patience?.interrupt() }
         for lane in lanes { lane.requestStop() }
     }
 
@@ -103,6 +104,7 @@ final class Run: Sendable {
 
     func cancel() {
         isCancelled.store(true, ordering: .releasing)
+        context.patience?.interrupt()
         context.coordinator.end(.cancelled)
         // A server that takes no items would hold up the end.
         lastDeliveries.withLock { $0 }?.cancel()
@@ -126,6 +128,12 @@ final class Run: Sendable {
     ///   may.
     func start(began: () -> Bool) {
         context.fence?.guardDeliveries(of: context.plan.sinks)
+        if let patience = context.patience {
+            if let timeLimit { patience.interrupt(at: timeLimit) }
+            for case let sink as any UploadingSink in context.lifeCycle.ownSinks(context.plan) {
+                sink.setPatience(patience)
+            }
+        }
         context.telemetry.events.tell(.runBegan(context.run))
         workflows.startRestBeforeCompletion(features)
         for feature in features { feature.start(lanes, context) }
@@ -236,7 +244,7 @@ final class Run: Sendable {
         }
         defer { ticker.remove(ticks) }
         let firstEnd = await waitForEnd()
-        var (end, failure) = (firstEnd, firstEnd.failure)
+        var (end, failure) = (firstEnd, unlessAbandoned(firstEnd.failure))
         context.coordinator.beforeCompletion(nil)
         let isPermanent = end.isCancelled && isCancelPermanent.load(ordering: .acquiring)
         if end.isCancelled, let outbox = context.durable?.outbox {
@@ -250,10 +258,13 @@ final class Run: Sendable {
         }
         if let error = await closeFeatures() { failure = failure ?? .sink(error) }
         let (sinkError, isLate) = await finish(deliveries, after: end, isPermanent: isPermanent)
-        if let sinkError, !end.isCancelled, !isLate { failure = failure ?? sinkError }
+        if let sinkError, !end.isCancelled, !isLate { failure = failure ?? unlessAbandoned(sinkError) }
+        if failure != nil { context.patience?.interrupt() }
         let unwritten = await closeSinks(after: isLate || sinkError != nil ? nil : end)
-        if !isLate { failure = failure ?? unwritten }
-        if failure == nil, !isLate, !end.isCancelled {
+        if !isLate { failure = failure ?? (end.isCancelled ? unwritten : unlessAbandoned(unwritten)) }
+        let leavesUploads = failure == nil && !end.isCancelled && context.patience?.abandoned.isEmpty == false
+        if leavesUploads { end = interruptedEnd() }
+        if failure == nil, !isLate, !leavesUploads, !end.isCancelled {
             let wasInterrupted = wasInterrupted.load(ordering: .relaxed)
             for feature in features { await feature.itemsDelivered(wasInterrupted: wasInterrupted) }
         }
@@ -272,13 +283,27 @@ final class Run: Sendable {
         (progress.inFlight, progress.nextMs) = (0, nil)
         ended(progress, true)
         var summary = reporter.summary(end, progress)
-        if isLate { summary.leaveItems() }
+        if isLate || leavesUploads { summary.leaveItems() }
         summary.progress.notices += await context.lifeCycle.postProcess(summary, context)
         await context.cache.close()
         context.telemetry.events.tell(.runEnded(summary))
         if let failure { throw failure }
         guard closing.isLedgerRight, progress.ledger.isBalanced else { throw .ledger(progress.ledger) }
         return summary
+    }
+
+    /// An upload that an interruption has ended is no failure, since a resume repeats it.
+    private func unlessAbandoned(_ error: EngineError?) -> EngineError? {
+        if case .sink(let cause)? = error, context.patience?.abandoned.contains(cause) == true { return nil }
+        return error
+    }
+
+    /// The end of a run that was interrupted while it waited for its uploads.
+    private func interruptedEnd() -> RunCoordinator.End {
+        if isCancelled.load(ordering: .acquiring) || Task.isCancelled { return .cancelled }
+        // Without an earlier cause, the time limit has passed after the last page.
+        _ = context.coordinator.noteStop(.maxTime)
+        return .drained
     }
 
     /// Ends everything that can add to the outbox, once the lanes have closed.
@@ -357,11 +382,16 @@ final class Run: Sendable {
                 for archive in archives { archive.runIsInterrupted() }
             }
         }
-        return await Self.close(sinks)
+        let errors = await withTaskCancellationHandler {
+            await Self.close(sinks)
+        } onCancel: {
+            context.patience?.interrupt()
+        }
+        return errors.compactMap(unlessAbandoned).first ?? errors.first
     }
 
-    /// Closes all sinks at once, since each may have to wait for its server. Returns the first one's error.
-    private static func close(_ sinks: [any Sink]) async -> EngineError? {
+    /// Closes all sinks at once, since each may have to wait for its server. Returns their errors in order.
+    private static func close(_ sinks: [any Sink]) async -> [EngineError] {
         @Sendable func close(_ sink: any Sink) async -> SinkError? {
             do throws(SinkError) {
                 try await sink.close()
@@ -370,14 +400,14 @@ final class Run: Sendable {
                 return error
             }
         }
-        if sinks.count == 1 { return await close(sinks[0]).map(EngineError.sink) }
+        if sinks.count == 1 { return await close(sinks[0]).map { [.sink($0)] } ?? [] }
         return await withTaskGroup(of: (index: Int, error: SinkError)?.self) { group in
             for (index, sink) in sinks.enumerated() {
                 group.addTask { await close(sink).map { (index, $0) } }
             }
             var failures: [(index: Int, error: SinkError)] = []
             for await case let failure? in group { failures.append(failure) }
-            return failures.min { $0.index < $1.index }.map { EngineError.sink($0.error) }
+            return failures.sorted { $0.index < $1.index }.map { EngineError.sink($0.error) }
         }
     }
 

@@ -6,12 +6,18 @@ package protocol UploadingSink: Sink {
     /// same destination, and the disk may be lost.
     func share()
 
+    /// Makes the sink outlast a failure of its store, for a persistent run that owns it.
+    func setPatience(_ patience: UploadPatience)
+
     /// Makes `close` write the manifest of the run.
     func runHasCompleted()
 }
 
 /// An uploading sink for responses, which only the node that fetched them has until their upload.
 package protocol ArchiveUploadingSink: UploadingSink, ArchiveSink {
+    /// As `ArchiveReceipt.wait`. If the task is cancelled, the page is written even though the spool is full.
+    func wait(for receipt: ArchiveReceipt) async -> SinkError?
+
     /// Makes the manifest name the nodes whose last parts may be missing.
     func setMissingNodes(_ names: [String])
 

@@ -1,4 +1,5 @@
 import MocraFastPath
+import Synchronization
 
 /// Writes one WARC file, which starts with a `warcinfo` record, and its index.
 ///

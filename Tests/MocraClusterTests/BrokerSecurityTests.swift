@@ -126,4 +126,14 @@ struct BrokerSecurityTests {
         let error = await health(try Brokers.open(scram, timeoutMs: 4_000))
         #expect(error?.description.contains("install librdkafka 2.6.1") ?? true)
     }
+
+    @Test(arguments: ["classic", "consumer"])
+    func `only Kafka's classic group protocol gets session defaults`(name: String) throws {
+        var configuration = KafkaConfiguration()
+        configuration.properties = ["group.protocol": name]
+        let member = try KafkaSettings(configuration, timeoutMs: 1_000).member(GroupOptions(group: "g"))
+        for key in ["partition.assignment.strategy", "session.timeout.ms", "heartbeat.interval.ms"] {
+            #expect(member.contains { $0.0 == key } == (name == "classic"))
+        }
+    }
 }

@@ -58,7 +58,7 @@ enum ArrowChecks {
             only: ["Sources/MocraExtraction/Content", "Tests/CMocraContentTests"]),
         ImportRule(
             module: "CMocraOS", within: ["Sources", "Tests"],
-            only: ["Sources/MocraExtraction/Content", "Sources/MocraSinks/Files"]),
+            only: ["Sources/MocraExtraction/Content", "Sources/MocraSinks", "Sources/MocraCrawlCommand"]),
         ImportRule(
             module: "CMocraJSON", within: ["Sources", "Tests"],
             only: ["Sources/MocraExtraction", "Tests/CMocraJSONTests"]),

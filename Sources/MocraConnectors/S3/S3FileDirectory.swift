@@ -19,7 +19,7 @@ final class S3FileDirectory: Sendable {
         var knownDirectories: Set<String> = []
     }
 
-    /// How long a page waits for its file's upload before the run fails.
+    /// How long a page waits for its file's upload before the run fails, unless it has an `UploadPatience`.
     private static let retryMs = 60_000
     private static let knownDirectoriesMax = 10_000
     private static let claimPollMs = 10
@@ -34,7 +34,43 @@ final class S3FileDirectory: Sendable {
     }
 
     /// Returns the file's path below the URL, and whether that differs from the name that it asked for.
-    func save(_ content: FileSlice, as name: FileName) async throws(AWSError) -> (String, isRenamed: Bool) {
+    func save(_ content: FileSlice, as name: FileName, patience: UploadPatience?) async throws(AWSError)
+        -> (String, isRenamed: Bool)
+    {
+        guard let patience else { return try await save(content, as: name) }
+        let startedAt = LoopInstant.now()
+        let saved: (String, isRenamed: Bool)?
+        do {
+            saved = try await withThrowingTaskGroup(of: (String, isRenamed: Bool)?.self) { group in
+                group.addTask {
+                    try await S3Client.$patience.withValue(patience) {
+                        try await self.save(content, as: name)
+                    }
+                }
+                group.addTask { [client = objects.client] in
+                    while true {
+                        try await Task.sleep(for: .milliseconds(250))
+                        guard let instant = patience.interruptedAt else { continue }
+                        if client.health.isGraceOver(since: max(startedAt, instant), at: .now()) {
+                            return nil
+                        }
+                    }
+                }
+                defer { group.cancelAll() }
+                return try await group.next() ?? nil
+            }
+        } catch {
+            throw error as? AWSError ?? AWSError("the upload was cancelled")
+        }
+        if let saved { return saved }
+        var error = AWSError(objects.client.health.reason)
+        error.isAbandoned = true
+        throw error
+    }
+
+    private func save(_ content: FileSlice, as name: FileName) async throws(AWSError) -> (
+        String, isRenamed: Bool
+    ) {
         let wanted = fitting(name.directories, before: name.alternative(0))
         var parents: [String] = []
         defer { for path in Self.paths(of: parents) { release(path) } }

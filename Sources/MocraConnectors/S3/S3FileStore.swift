@@ -43,7 +43,10 @@ final class S3FileStore: RemoteFileStore {
 
     // MARK: Saved files
 
-    func save(_ file: FileDescriptor, size: Int, hash: ContentHash, as name: FileName, in directory: String)
+    func save(
+        _ file: FileDescriptor, size: Int, hash: ContentHash, as name: FileName, in directory: String,
+        patience: UploadPatience?
+    )
         async throws(SinkError) -> SavedFile
     {
         do throws(AWSError) {
@@ -53,11 +56,14 @@ final class S3FileStore: RemoteFileStore {
                 directories[directory] = target
                 return target
             }
-            let (path, isRenamed) = try await target.save(try await FileSlice.read(file, 0..<size), as: name)
+            let (path, isRenamed) = try await target.save(
+                try await FileSlice.read(file, 0..<size), as: name, patience: patience)
             return SavedFile(
                 directory: target.location.place, path: path, size: size, hash: hash, isRenamed: isRenamed)
         } catch {
-            throw .refused(place: RemoteFiles.place(of: directory), reason: error.message)
+            let refusal = SinkError.refused(place: RemoteFiles.place(of: directory), reason: error.message)
+            if error.isAbandoned { patience?.abandon(with: refusal) }
+            throw refusal
         }
     }
 
@@ -86,7 +92,10 @@ final class S3FileStore: RemoteFileStore {
         thread.stop()
         switch result.callback {
         case .success(let value): return value
-        case .failure(let error): throw RemoteFileError(url, error.message)
+        case .failure(let error):
+            var failure = RemoteFileError(url, error.message)
+            failure.isTransient = error.isTransient
+            throw failure
         case nil: preconditionFailure("the task ended without a result")
         }
     }

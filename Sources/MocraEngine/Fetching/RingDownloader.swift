@@ -24,7 +24,8 @@ public final class RingDownloader: Downloader {
     static func notice(epollReasons: [String?]) -> RunNotice? {
         let reasons = epollReasons.compactMap(\.self)
         guard let reason = reasons.first else { return nil }
-        let share = reasons.count < epollReasons.count ? " by \(reasons.count) of \(epollReasons.count) loops" : ""
+        let share =
+            reasons.count < epollReasons.count ? " by \(reasons.count) of \(epollReasons.count) loops" : ""
         return RunNotice(url: "", kind: "driver", message: "epoll is used\(share): \(reason)")
     }
 

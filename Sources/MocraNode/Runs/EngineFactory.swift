@@ -141,6 +141,9 @@ final class EngineFactory: Sendable {
         }
         if record.shards == nil { options.maxTimeMs = job(of: record)?.settings.maxTimeMs }
         options.paces = paces
+        options.onUploadTrouble = { [log, id = record.id] in
+            log.warning("run \(id): \($0 ?? "uploads have resumed")")
+        }
         options.cache = sharedCache.scoped(to: record.account, limits: setup.configuration.limits.accounts)
         options.task = record.task
         if record.isStream == true {

@@ -44,12 +44,15 @@ package final class FileWriter: @unchecked Sendable {
     }
 
     /// Appends the last bytes and publishes the file.
-    package func finish(with bytes: [UInt8]) async throws(SinkError) -> SavedFile {
+    package func finish(with bytes: [UInt8], patience: UploadPatience? = nil) async throws(SinkError)
+        -> SavedFile
+    {
         guard let store else {
             return try await run { [self] () throws(Failure) in try publish(try write(bytes)) }
         }
         let file = try await run { [self] () throws(Failure) in try write(bytes) }
-        return try await store.save(file, size: size, hash: hasher.finish(), as: name, in: directory)
+        return try await store.save(
+            file, size: size, hash: hasher.finish(), as: name, in: directory, patience: patience)
     }
 
     /// The file that `finish` would replace with these bytes, and whether it has them already.

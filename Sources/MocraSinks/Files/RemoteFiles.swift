@@ -17,12 +17,17 @@ package protocol RemoteFileStore: Sendable {
     func download(_ url: String, key: String?, to file: FileDescriptor, bytesMax: Int) throws(RemoteFileError)
 
     /// Uploads a complete file below a directory's URL.
-    func save(_ file: FileDescriptor, size: Int, hash: ContentHash, as name: FileName, in directory: String)
+    func save(
+        _ file: FileDescriptor, size: Int, hash: ContentHash, as name: FileName, in directory: String,
+        patience: UploadPatience?
+    )
         async throws(SinkError) -> SavedFile
 }
 
 package struct RemoteFileError: Error, CustomStringConvertible {
     package let description: String
+    /// Whether the same call may succeed later.
+    package var isTransient: Bool = false
 
     package init(_ url: String, _ reason: String) { description = "\(RemoteFiles.place(of: url)): \(reason)" }
 }

@@ -69,6 +69,7 @@ final class AWSCredentialCache: Sendable {
             if let usable { return usable }
             var error = error
             // A source that has worked is probably being rotated or restarted.
+            error.awaitsCredentials = !error.isTransient
             error.isTransient = error.isTransient || hasWorked
             throw error
         }

@@ -6,15 +6,24 @@ struct AWSError: Error, Sendable {
     var message: String
     /// Whether the same request may succeed later.
     var isTransient = false
+    /// Whether that is only because credentials which have worked may be in rotation.
+    var awaitsCredentials: Bool = false
+    /// Whether the request was given up because its run was interrupted.
+    var isAbandoned: Bool = false
     /// The service's error code, such as `NoSuchBucket`. Empty without one.
     var code = ""
     /// 0 without a response.
     var status = 0
 
+    /// The codes that AWS's SDKs retry, and those of a full bucket or a concurrent write.
     private static let transientCodes: Set<String> = [
         "RequestTimeout", "SlowDown", "Throttling", "InternalError", "OperationAborted", "IncompleteBody",
         "ConditionalRequestConflict", "IDPCommunicationError", "QuotaExceeded",
-        "XMinioAdminBucketQuotaExceeded",
+        "XMinioAdminBucketQuotaExceeded", "BadDigest", "RequestTimeoutException", "PriorRequestNotComplete",
+        "ThrottlingException", "ThrottledException", "RequestThrottled", "RequestThrottledException",
+        "TooManyRequestsException", "RequestLimitExceeded", "BandwidthLimitExceeded",
+        "LimitExceededException", "ProvisionedThroughputExceededException", "TransactionInProgressException",
+        "EC2ThrottledException", "ServiceUnavailable", "KMS.ThrottlingException",
     ]
 
     init(_ message: String) { self.message = message }

@@ -6,10 +6,8 @@ internal import Synchronization
 final class S3Client: Sendable {
     private struct State {
         var region: String
-        var hasSucceeded = false
-        var isInTrouble = false
-        var progressAt = LoopInstant.now()
-        var lastError: AWSError?
+        var health: StoreHealth = StoreHealth()
+        var hasReportedTrouble: Bool = false
     }
 
     private final class SharedInstant: Sendable {
@@ -23,10 +21,17 @@ final class S3Client: Sendable {
     /// A body of at least this size is sent with `Expect: 100-continue`, so the server can reject it early.
     private static let expectBytes = 1 << 20
     private static let dayMs = 86_400_000
+    /// How long credentials that have worked may be refused before that is final.
+    private static let rotationMs: Int = 60_000
+
+    /// The run for which the current task saves a file. Its requests are retried until it is cancelled.
+    @TaskLocal static var patience: UploadPatience?
 
     let bucket: String
+    let uploadSlots: UploadSlots = UploadSlots(count: ResourcePlan.process.uploads)
     /// Cleared once the server has answered `If-None-Match` with 501 Not Implemented.
     let supportsConditionalWrites = Atomic(true)
+    private let place: String
     private let endpoint: WebURL?
     private let usesPathStyle: Bool
     private let usesFIPS: Bool
@@ -64,6 +69,7 @@ final class S3Client: Sendable {
         usesPathStyle = connection.usesPathStyle ?? style ?? (endpoint != nil || !isLabel)
         usesFIPS = environment.usesFIPS
         bucket = location.bucket
+        place = location.place
         self.endpoint = endpoint
         isRegionSet = region != nil
         (timeoutMs, self.retryMs, self.onTrouble) = (connection.timeoutMs, retryMs, onTrouble)
@@ -79,13 +85,10 @@ final class S3Client: Sendable {
         if !isClosed.load(ordering: .relaxed) { Task { [fetcher] in await fetcher.shutdown() } }
     }
 
-    /// When a request last succeeded, or sent data at its first attempt.
-    var progressAt: LoopInstant { state.withLock { $0.progressAt } }
+    var health: StoreHealth { state.withLock { $0.health } }
 
-    /// Why the latest attempt failed. Nil if it succeeded.
-    var lastError: AWSError? { state.withLock { $0.lastError } }
-
-    func noteProgress() { state.withLock { $0.progressAt = .now() } }
+    /// Counts local work for an upload as its progress.
+    func noteProgress() { state.withLock { $0.health.progressed(after: 0, at: .now()) } }
 
     func close() async {
         if !isClosed.exchange(true, ordering: .relaxed) { await fetcher.shutdown() }
@@ -93,18 +96,19 @@ final class S3Client: Sendable {
 
     /// Returns a successful response, or one with a status that the request expects.
     func send(_ request: S3Request) async throws(AWSError) -> FetchedResponse {
-        try await retrying { () async throws(AWSError) in try await sendOnce(request) }
+        try await retrying { failures async throws(AWSError) in try await sendOnce(request, after: failures) }
     }
 
     /// Makes a single attempt.
-    func sendOnce(_ request: S3Request) async throws(AWSError) -> FetchedResponse {
+    func sendOnce(_ request: S3Request, after failures: Int = 0) async throws(AWSError) -> FetchedResponse {
         let (signed, signer) = try await sign(request)
         let response =
             if request.isStreamed {
-                try await upload(request, signed: signed).get()
+                try await upload(request, signed: signed, after: failures).get()
             } else {
                 try await fetch(signed).get()
             }
+        state.withLock { $0.health.isReached = true }
         // CompleteMultipartUpload can report an error after its status line.
         let isLateError = request.method == "POST" && XMLText(response.body).text("Code") != nil
         if request.expected.contains(response.status) || 200..<300 ~= response.status && !isLateError {
@@ -115,7 +119,7 @@ final class S3Client: Sendable {
 
     /// Writes an object to a file. A retry starts again at the beginning.
     func download(_ key: String, to file: FileDescriptor, bytesMax: Int) async throws(AWSError) {
-        try await retrying { () async throws(AWSError) in
+        try await retrying { _ async throws(AWSError) in
             var (request, signer) = try await sign(S3Request("GET", key))
             (request.timeoutMs, request.bodyBytesMax) = (Self.dayMs, 1 << 40)
             let refusal: FetchedResponse?
@@ -144,7 +148,7 @@ final class S3Client: Sendable {
         (configuration.timeoutMs, configuration.firstByteTimeoutMs) = (timeoutMs, timeoutMs)
         configuration.idleTimeoutMs = timeoutMs
         // S3 closes idle connections within seconds, and a streamed body is not resent automatically.
-        (configuration.poolPerHost, configuration.poolIdleMs) = (64, 4_000)
+        (configuration.poolPerHost, configuration.poolIdleMs) = (96, 4_000)
         configuration.receiveBuffers = 128
         do throws(FetchError) {
             configuration.proxy = try FetchProxy.fromEnvironment()
@@ -193,16 +197,15 @@ final class S3Client: Sendable {
     }
 
     /// Streams a body for as long as the server keeps reading. The fetcher has no timeout for that.
-    private func upload(_ source: S3Request, signed request: FetchRequest) async -> Result<
-        FetchedResponse, AWSError
-    > {
-        let isRetry = lastError != nil
+    private func upload(_ source: S3Request, signed request: FetchRequest, after failures: Int) async
+        -> Result<FetchedResponse, AWSError>
+    {
         let sentAt = SharedInstant()
         var request = request
         (request.timeoutMs, request.expectsContinue) = (Self.dayMs, source.length >= Self.expectBytes)
         request.content = source.content { [self] in
             sentAt.value.withLock { $0 = .now() }
-            if !isRetry { noteProgress() }
+            state.withLock { $0.health.progressed(after: failures, at: .now()) }
         }
         var stalled = AWSError("the upload stalled for \(HumanText.duration(ms: timeoutMs))")
         stalled.isTransient = true
@@ -266,7 +269,8 @@ final class S3Client: Sendable {
             error.message += "; check the AWS credentials"
             // If these credentials have worked before, they are probably being rotated, so a retry may
             // succeed.
-            error.isTransient = credentials.invalidate() && state.withLock { $0.hasSucceeded }
+            error.isTransient = credentials.invalidate() && state.withLock { $0.health.hasSucceeded }
+            error.awaitsCredentials = true
         } else if error.code == "NoSuchBucket" {
             error.message += "; create the bucket, or check its name and the endpoint"
         } else if error.code == "RequestTimeTooSkewed" {
@@ -275,33 +279,50 @@ final class S3Client: Sendable {
         return error
     }
 
-    private func retrying<Value>(_ attempt: () async throws(AWSError) -> Value) async throws(AWSError)
+    /// - Parameter attempt: Gets the number of earlier failures.
+    private func retrying<Value>(_ attempt: (Int) async throws(AWSError) -> Value) async throws(AWSError)
         -> Value
     {
-        var (failures, deadline): (Int, LoopInstant?) = (0, nil)
+        let retryMs = Self.patience == nil ? retryMs : nil
+        var failures = 0
+        var isSuccess = false
+        var deadline: LoopInstant?
+        var refusedAt: LoopInstant?
+        defer {
+            state.withLock { $0.health.ended(after: failures, isSuccess: isSuccess, at: .now()) }
+            if isSuccess { reportTrouble() }
+        }
         while true {
             do throws(AWSError) {
-                let value = try await attempt()
-                let wasInTrouble = state.withLock { state in
-                    state.hasSucceeded = true
-                    state.progressAt = .now()
-                    state.lastError = nil
-                    return exchange(&state.isInTrouble, with: false)
-                }
-                if wasInTrouble { onTrouble(nil) }
+                let value = try await attempt(failures)
+                isSuccess = true
                 return value
             } catch {
                 guard error.isTransient, !Task.isCancelled else { throw error }
-                state.withLock { $0.lastError = error }
+                let now = LoopInstant.now()
                 failures += 1
-                deadline = deadline ?? retryMs.map { LoopInstant.now().advanced(byMs: $0) }
+                state.withLock { $0.health.failed(error, failures: failures, at: now) }
+                deadline = deadline ?? retryMs.map { now.advanced(byMs: $0) }
+                refusedAt = error.awaitsCredentials ? refusedAt ?? now : nil
                 // The second attempt is immediate: a stale connection or a new region is no outage.
                 if failures == 1 { continue }
-                if let deadline, deadline <= .now() { throw error }
-                if !state.withLock({ exchange(&$0.isInTrouble, with: true) }) { onTrouble(error.message) }
+                if let deadline, deadline <= now { throw error }
+                if let refusedAt, refusedAt.milliseconds(to: now) >= Self.rotationMs { throw error }
+                reportTrouble()
                 let waitMs = backoff.waitMs(retry: failures - 2, random: .random(in: 0...UInt64.max))
                 guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { throw error }
             }
+        }
+    }
+
+    /// Reports when the first request starts failing, and when the last has recovered. The lock keeps the
+    /// reports in order.
+    private func reportTrouble() {
+        state.withLock { state in
+            let isFailing = state.health.failingCount > 0
+            guard exchange(&state.hasReportedTrouble, with: isFailing) != isFailing else { return }
+            let report = Self.patience?.reportTrouble ?? onTrouble
+            report(isFailing ? "cannot upload to \(place): \(state.health.reason); retrying" : nil)
         }
     }
 }

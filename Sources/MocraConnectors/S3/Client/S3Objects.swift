@@ -15,14 +15,13 @@ struct S3Objects: Sendable {
     /// A smaller object takes one request, and so leaves nothing behind if the process is killed.
     private static let multipartBytes = 256 << 20
     private static let chunkBytes = 64 << 20
-    private static let chunksMax = 10_000
     private static let metadataPrefix = "x-amz-meta-mocra-"
 
     let client: S3Client
 
     /// Checks that the key could be written, without creating an object.
     func checkWritable(_ key: String) async throws(AWSError) {
-        await abort(try await beginUpload(key, headers: []), of: key)
+        try await MultipartUpload(key, headers: [], client).tryToAbort(client)
     }
 
     func put(_ key: String, _ bytes: [UInt8], type: String) async throws(AWSError) {
@@ -38,11 +37,7 @@ struct S3Objects: Sendable {
         _ key: String, _ content: FileSlice, metadata: [String: String], type: String? = nil,
         replacing: Bool = true
     ) async throws(AWSError) -> Bool {
-        let headers =
-            metadata.map { HeaderField(Self.metadataPrefix + $0.key, $0.value) } + [
-                HeaderField(Self.metadataPrefix + "sha256", content.hash.description),
-                HeaderField("content-type", type ?? "application/octet-stream"),
-            ]
+        let headers = Self.headers(of: content, metadata: metadata, type: type)
         if !replacing, client.supportsConditionalWrites.load(ordering: .relaxed) {
             do throws(AWSError) {
                 return try await upload(key, content, headers: headers, replacing: false)
@@ -53,6 +48,15 @@ struct S3Objects: Sendable {
         }
         if !replacing, try await head(key) != nil { return false }
         return try await upload(key, content, headers: headers, replacing: true)
+    }
+
+    static func headers(of content: FileSlice, metadata: [String: String], type: String? = nil)
+        -> [HeaderField]
+    {
+        metadata.map { HeaderField(metadataPrefix + $0.key, $0.value) } + [
+            HeaderField(metadataPrefix + "sha256", content.hash.description),
+            HeaderField("content-type", type ?? "application/octet-stream"),
+        ]
     }
 
     private func upload(_ key: String, _ content: FileSlice, headers: [HeaderField], replacing: Bool)
@@ -66,12 +70,13 @@ struct S3Objects: Sendable {
         }
         var restarts = 0
         while true {
-            let upload = try await beginUpload(key, headers: headers)
+            let upload = try await MultipartUpload(key, headers: headers, client)
             do throws(AWSError) {
-                try await send(content, as: upload, of: key, condition: condition)
+                let tags = try await upload.send(content, chunkBytes: Self.chunkBytes, client)
+                try await upload.complete(tags, condition: condition, client)
                 return true
             } catch {
-                await abort(upload, of: key)
+                await upload.tryToAbort(client)
                 if error.status == 412 { return false }
                 guard error.code == "NoSuchUpload", restarts < 2 else { throw error }
                 // Either the response to the completion was lost, or the server has dropped the upload.
@@ -123,42 +128,5 @@ struct S3Objects: Sendable {
     /// Returns whether the key is gone. The credentials need not allow that.
     func tryToDelete(_ key: String) async -> Bool {
         (try? await client.send(S3Request("DELETE", key))) != nil
-    }
-
-    // MARK: Multipart uploads
-
-    private func beginUpload(_ key: String, headers: [HeaderField]) async throws(AWSError) -> String {
-        let response = try await client.send(S3Request("POST", key, query: ["uploads": ""], headers: headers))
-        guard let upload = XMLText(response.body).text("UploadId") else {
-            throw AWSError("the endpoint did not respond like an S3 server")
-        }
-        return upload
-    }
-
-    private func send(_ content: FileSlice, as upload: String, of key: String, condition: [HeaderField])
-        async throws(AWSError)
-    {
-        let (size, end) = (
-            max(Self.chunkBytes, content.range.count / Self.chunksMax + 1), content.range.upperBound
-        )
-        var body = "<CompleteMultipartUpload>"
-        for (index, start) in stride(from: content.range.lowerBound, to: end, by: size).enumerated() {
-            var request = S3Request("PUT", key, query: ["partNumber": "\(index + 1)", "uploadId": upload])
-            request.file = try await FileSlice.read(content.file, start..<min(start + size, end))
-            let tag = XMLText.escaped(try await client.send(request).header("etag") ?? "")
-            body += "<Part><PartNumber>\(index + 1)</PartNumber><ETag>\(tag)</ETag></Part>"
-        }
-        var request = S3Request(
-            "POST", key, query: ["uploadId": upload],
-            headers: condition + [HeaderField("content-type", "application/xml")])
-        request.body = Array((body + "</CompleteMultipartUpload>").utf8)
-        guard XMLText(try await client.send(request).body).text("ETag") != nil else {
-            throw AWSError("the server did not confirm the multipart upload")
-        }
-    }
-
-    private func abort(_ upload: String, of key: String) async {
-        // An upload that stays behind is invisible, and a lifecycle rule removes it.
-        _ = try? await client.sendOnce(S3Request("DELETE", key, query: ["uploadId": upload]))
     }
 }

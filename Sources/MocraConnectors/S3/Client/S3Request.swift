@@ -51,20 +51,28 @@ struct FileSlice: Sendable {
     /// In Base64.
     let md5: String?
 
-    /// Reads the range to compute its checksums.
-    static func read(_ file: FileDescriptor, _ range: Range<Int>) async throws(AWSError) -> FileSlice {
+    private static let hashing: BlockingPool = BlockingPool(
+        name: "mocra-hash", threadsMax: max(4, ResourcePlan.process.encoders))
+
+    /// Reads the range to compute its checksums. One that is sent in chunks needs no MD5 of its own.
+    static func read(
+        _ file: FileDescriptor, _ range: Range<Int>, needsMD5: Bool = true,
+        onPiece: @escaping @Sendable () -> Void = {}
+    ) async throws(AWSError) -> FileSlice {
         let pieceBytes = S3Request.pieceBytes
         do throws(FileDescriptor.Failure) {
-            return try await BlockingPool.disk.run { () throws(FileDescriptor.Failure) in
+            return try await hashing.run { () throws(FileDescriptor.Failure) in
                 var hasher = ContentHasher()
                 var md5 = MD5Hasher()
                 for offset in stride(from: range.lowerBound, to: range.upperBound, by: pieceBytes) {
                     let piece = try file.read(
                         from: offset, bytesMax: min(pieceBytes, range.upperBound - offset))
                     hasher.update(piece.span)
-                    md5.update(piece)
+                    if needsMD5 { md5.update(piece) }
+                    onPiece()
                 }
-                return FileSlice(file: file, range: range, hash: hasher.finish(), md5: md5.finish())
+                return FileSlice(
+                    file: file, range: range, hash: hasher.finish(), md5: needsMD5 ? md5.finish() : nil)
             }
         } catch {
             throw AWSError("cannot read the file to upload: \(error.reason)")

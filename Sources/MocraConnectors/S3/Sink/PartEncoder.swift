@@ -13,7 +13,7 @@ struct PartEncoder: Sendable {
         var parquetSchema: String?
     }
 
-    private static let outputFile = "encoded"
+    static let outputSuffix: String = "encoded"
 
     let destination: S3Destination
     let spool: SpoolDirectory
@@ -34,19 +34,21 @@ struct PartEncoder: Sendable {
             destination.format == .parquet
             ? try writeParquet(source, &format) : try writeText(source, &format)
         try spool.write(format, to: SpoolDirectory.formatFile)
-        return (Self.outputFile, items)
+        return (outputFile(source), items)
     }
 
+    private func outputFile(_ source: String) -> String { "\(source).\(Self.outputSuffix)" }
+
     private func writeParquet(_ source: String, _ format: inout Format) throws(SinkError) -> Int {
-        let memory = try spool.access(Self.outputFile) { path throws(FileDescriptor.Failure) in
+        let memory = try spool.access(outputFile(source)) { path throws(FileDescriptor.Failure) in
             try MemoryFile(for: path)
         }
         let writer = try ParquetWriter(
-            path: spool.path(of: Self.outputFile), columns: columns, types: fieldTypes,
+            path: spool.path(of: outputFile(source)), columns: columns, types: fieldTypes,
             schema: format.parquetSchema.map { Array($0.utf8) }, memory: memory)
         let items = try forEachBlock(of: source) { lines throws(SinkError) in try writer.write(lines) }
         try writer.finish()
-        try spool.access(Self.outputFile) { _ throws(FileDescriptor.Failure) in try memory?.store() }
+        try spool.access(outputFile(source)) { _ throws(FileDescriptor.Failure) in try memory?.store() }
         let (count, column) = writer.misfits
         onMisfits(count, column)
         format.parquetSchema = writer.schema.map { String(decoding: $0, as: UTF8.self) }
@@ -54,7 +56,7 @@ struct PartEncoder: Sendable {
     }
 
     private func writeText(_ source: String, _ format: inout Format) throws(SinkError) -> Int {
-        let output = try Output(spool, Self.outputFile, destination.compression)
+        let output = try Output(spool, outputFile(source), destination.compression)
         guard destination.format == .csv else {
             let items = try forEachBlock(of: source) { lines throws(SinkError) in try output.write(lines) }
             try output.finish()

@@ -1,4 +1,3 @@
-internal import Glibc
 internal import MocraConfiguration
 internal import MocraFastPath
 internal import Synchronization
@@ -21,7 +20,7 @@ struct SealedPart: Sendable {
     var prepare: @Sendable () throws(SinkError) -> Prepared
 }
 
-/// Uploads a sink's parts in order, and writes its manifest. It retries for as long as the sink is open.
+/// Uploads a sink's parts in parallel, publishes them in order, and writes its manifest.
 final class PartUploader: Sendable {
     private struct State {
         var names: PartNames?
@@ -29,26 +28,36 @@ final class PartUploader: Sendable {
         var misfits = (count: 0, column: "")
         /// The sealed parts in upload order. A part stays first until its upload has finished.
         var queue: [SealedPart] = []
+        /// By number, the parts of `queue` that only wait to be published.
+        var staged: [Int: Result<PartTransfer.Staged, any Error>] = [:]
+        /// Whether an archive's pages wait for the queue, and the callers that cannot wait any longer.
+        var holdsPages: Bool = false
+        var urgent: Set<ObjectIdentifier> = []
         var lastUploaded = 0
         var hasUnlistedParts: Bool = false
         var hasManifestWarning: Bool = false
         var isVerified = false
         var writesManifest = false
         var missingNodes: [String] = []
-        var isClosing = false
+        var closedAt: LoopInstant?
         var failure: SinkError?
         var task: Task<Void, Never>?
         var waiters: [AsyncStream<Void>.Continuation] = []
+
+        var isClosing: Bool { closedAt != nil }
     }
 
-    /// Sealed parts that may wait on the disk.
-    private static let queueMax = 2
-    private static let encoding = BlockingPool(name: "mocra-encode", threadsMax: 2)
+    private static let encoding: BlockingPool = BlockingPool(
+        name: "mocra-encode", threadsMax: ResourcePlan.process.partEncoders)
 
     let name: String
     let destination: S3Destination
     let spool: SpoolDirectory
     let client: S3Client
+    let patience: CallbackSlot<UploadPatience> = CallbackSlot()
+    /// Sealed parts that may wait on the disk.
+    private let queueMax: Int
+    private let transfer: PartTransfer
     private let context: SinkContext
     private let state = Mutex(State())
 
@@ -58,13 +67,13 @@ final class PartUploader: Sendable {
         (self.destination, self.context) = (destination, context)
         spool = try SpoolDirectory(in: context.directory, for: name)
         do throws(AWSError) {
-            client = try S3Client(destination.location, retryMs: nil) { reason in
-                context.reportTrouble(reason.map { "cannot upload to \(place): \($0); retrying" })
-            }
+            client = try S3Client(destination.location, retryMs: nil, onTrouble: context.reportTrouble)
         } catch {
             spool.removeIfTemporary()
             throw .refused(place: place, reason: error.message)
         }
+        queueMax = PartTransfer.partsInFlight(ofBytes: destination.rotateBytes)
+        transfer = PartTransfer(client, spool) { context.onWarning("\(place): \($0)") }
     }
 
     deinit {
@@ -73,7 +82,7 @@ final class PartUploader: Sendable {
 
     var isShared: Bool { state.withLock { $0.isShared } }
     var misfits: (count: Int, column: String) { state.withLock { $0.misfits } }
-    var hasRoom: Bool { state.withLock { $0.queue.count < Self.queueMax } }
+    var hasRoom: Bool { state.withLock { $0.queue.count < queueMax } }
 
     /// Whether the parts that an earlier process of a sharded run has left are to be uploaded.
     var uploadsLeftovers: Bool { context.uploadsLeftovers }
@@ -126,6 +135,9 @@ final class PartUploader: Sendable {
             try spool.renameParts(to: names)
             try spool.write(names, to: SpoolDirectory.namesFile)
         }
+        for file in try spool.files() where file.hasSuffix(PartEncoder.outputSuffix) {
+            try spool.remove(file)
+        }
         // The waiting WARC parts of a sharded run keep the names of their files.
         if isShared { names.writer = Self.randomToken() }
         state.withLock { $0.names = names }
@@ -157,19 +169,19 @@ final class PartUploader: Sendable {
     /// Makes every later call fail, unless an earlier error already does.
     func fail(_ error: SinkError) { change { $0.failure = $0.failure ?? error } }
 
-    func waitForRoom() async throws(SinkError) { try await wait { $0.queue.count < Self.queueMax } }
+    func waitForRoom() async throws(SinkError) { try await wait { $0.queue.count < queueMax } }
 
-    /// As above, but fails the sink once uploads have made no progress for `stallMs`.
-    func waitForRoom(stallMs: Int) async throws(SinkError) {
-        let watchdog = Task { [self] in
-            let startedAt = LoopInstant.now()
-            while isAlive(startedAt, stallMs) {
-                guard (try? await Task.sleep(for: .seconds(1))) != nil else { return }
-            }
-            giveUp()
+    func waitForRoomUnlessUrgent() async throws(SinkError) {
+        state.withLock { $0.holdsPages = true }
+        defer { state.withLock { $0.holdsPages = false } }
+        try await wait { $0.queue.count < queueMax || !$0.urgent.isEmpty }
+    }
+
+    func setUrgent(_ isUrgent: Bool, for caller: AnyObject) {
+        let id = ObjectIdentifier(caller)
+        change { state -> Void in
+            if isUrgent { state.urgent.insert(id) } else { state.urgent.remove(id) }
         }
-        defer { watchdog.cancel() }
-        try await waitForRoom()
     }
 
     /// Waits until the server has confirmed that the destination can be written.
@@ -194,7 +206,7 @@ final class PartUploader: Sendable {
     /// uploads then get only three seconds, unless the run has completed or was cancelled.
     func close(isOptional: Bool = false) async throws(SinkError) {
         let (hasWork, writesManifest) = change { state in
-            state.isClosing = true
+            state.closedAt = .now()
             return (
                 state.failure == nil
                     && (state.writesManifest || !state.queue.isEmpty || state.hasUnlistedParts),
@@ -205,19 +217,20 @@ final class PartUploader: Sendable {
         if hasWork { try? start() }
         let task = state.withLock { $0.task }
         let isBrief = isOptional && !writesManifest && !context.isRunCancelled()
-        // Gives up sooner if the upload can be repeated: a persistent run that has not completed keeps its
-        // parts, and a sharded run's coordinator tries again.
-        let idleMs = !isShared && (writesManifest || !spool.isPersistent) ? 60_000 : 10_000
-        let watchdog = Task { [self] in
-            let startedAt = LoopInstant.now()
-            while hasWork, isBrief ? startedAt.milliseconds(to: .now()) < 3_000 : isAlive(startedAt, idleMs) {
-                guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
-            }
-            if hasWork, !isBrief { giveUp() }
+        if !hasWork {
+            task?.cancel()
+        } else if isBrief {
+            _ = await TimeLimit.result(withinMs: 3_000) { await task?.value }
             task?.cancel()
         }
         await task?.value
-        watchdog.cancel()
+        if task != nil, state.withLock({ !$0.queue.isEmpty }) {
+            // A resume aborts those that are left.
+            let cleanup = Task { [transfer] in try await transfer.abortUnfinished() }
+            _ = await TimeLimit.result(withinMs: 500) { await cleanup.result }
+            cleanup.cancel()
+            _ = await cleanup.result
+        }
         await client.close()
         let (failure, isEmpty) = change { state in
             (exchange(&state.failure, with: state.failure ?? .closed(path: name)), state.queue.isEmpty)
@@ -230,79 +243,152 @@ final class PartUploader: Sendable {
         if let failure { throw failure }
     }
 
-    private func giveUp() { fail(refusal(client.lastError?.message ?? "the upload timed out")) }
-
-    private func isAlive(_ startedAt: LoopInstant, _ idleMs: Int) -> Bool {
-        max(startedAt, client.progressAt).milliseconds(to: .now()) < idleMs
-    }
-
     // MARK: The uploading task
 
     private func run() async {
+        await withTaskGroup(of: Void.self) { group in
+            group.addTask { await self.watch() }
+            group.addTask { await self.upload() }
+            await group.next()
+            group.cancelAll()
+        }
+    }
+
+    /// Fails the sink and returns when waiting for the store has to end.
+    private func watch() async {
+        var busySince = LoopInstant.now()
+        while (try? await Task.sleep(for: .milliseconds(250))) != nil {
+            let now = LoopInstant.now()
+            let health = client.health
+            let state = state.withLock { $0 }
+            if state.isVerified, state.queue.isEmpty, !state.isClosing, health.failingCount == 0 {
+                busySince = now
+            }
+            let error = refusal(health.reason)
+            if let patience = patience.callback, let interruptedAt = patience.interruptedAt,
+                health.isGraceOver(since: max(busySince, interruptedAt), at: now)
+            {
+                patience.abandon(with: error)
+                return fail(error)
+            }
+            if givesUp(state, health, busySince: busySince, at: now) { return fail(error) }
+        }
+    }
+
+    private func givesUp(_ state: State, _ health: StoreHealth, busySince: LoopInstant, at now: LoopInstant)
+        -> Bool
+    {
+        if let patience = patience.callback {
+            // In a cluster, a run without state may have been taken over.
+            let isUntried = patience.isNewRun && !health.isReached && !context.isInCluster
+            return isUntried && health.isIdle(since: busySince, at: now)
+        }
+        guard let closedAt = state.closedAt else {
+            return !state.isShared && state.holdsPages && health.isIdle(since: busySince, at: now)
+        }
+        // A node repeats the uploads of its sharded and its cancelled runs.
+        let isRepeated = state.isShared || spool.isPersistent && !state.writesManifest
+        return isRepeated
+            ? health.isGraceOver(since: closedAt, at: now) : health.isIdle(since: closedAt, at: now)
+    }
+
+    private func upload() async {
         let objects = S3Objects(client: client)
         do {
             try await objects.checkWritable(names.directory + name(of: 0))
+            try await transfer.abortUnfinished()
             try await BlockingPool.disk.run { [spool] () throws(SinkError) in
                 try spool.write(true, to: SpoolDirectory.verifiedFile)
             }
             change { $0.isVerified = true }
-            // An earlier process may have died between an upload and its manifest.
-            var isListed = !context.isResuming
-            var listedAt = LoopInstant.now()
-            while true {
-                let (count, isIdle, isClosing) = state.withLock {
-                    ($0.lastUploaded, $0.queue.isEmpty, $0.isClosing)
-                }
-                let isDue = listedAt.milliseconds(to: .now()) >= PartManifest.pauseMs(parts: count)
-                if !isListed, !isClosing, isDue {
-                    try await writePartialManifest(objects)
-                    isListed = true
-                    listedAt = .now()
-                } else if !isListed, !isClosing, isIdle {
-                    try await Task.sleep(for: .milliseconds(100))
-                    continue
-                }
-                try await wait { !$0.queue.isEmpty || $0.isClosing }
-                guard let part = state.withLock({ $0.queue.first }) else { break }
-                try await upload(part, objects)
-                isListed = false
-                change { state in
-                    state.lastUploaded = state.queue.removeFirst().number
-                    state.hasUnlistedParts = true
-                }
-            }
-            if state.withLock({ $0.writesManifest }) {
-                try await writeManifest(objects)
-            } else if !isListed {
-                try await writePartialManifest(objects)
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                group.addTask { await self.stageParts() }
+                defer { group.cancelAll() }
+                try await publishParts(objects)
             }
         } catch {
-            // Only `close` cancels the task, and reports why.
+            // Whoever cancels the task reports why.
             guard !Task.isCancelled else { return }
             fail(error as? SinkError ?? refusal((error as? AWSError)?.message ?? "\(error)"))
         }
     }
 
-    private func upload(_ part: SealedPart, _ objects: S3Objects) async throws {
-        let (object, items, index) = try await Self.encoding.run(part.prepare)
-        if let index { _ = try await upload(index, items: items, objects) }
-        let uploaded = try await upload(object, items: items, objects)
-        try await BlockingPool.disk.run { [spool] () throws(SinkError) in
-            try spool.record(uploaded)
-            for file in [index?.file, object.file, part.source].compactMap(\.self) { try spool.remove(file) }
+    /// Prepares the parts in order, since the first decides the columns, and sends them concurrently. A
+    /// part's error waits for its turn, so that the earlier parts are still published.
+    private func stageParts() async {
+        await withDiscardingTaskGroup { group in
+            var last = 0
+            func next(_ state: State) -> SealedPart? {
+                state.queue.prefix(queueMax).first { $0.number > last }
+            }
+            while !Task.isCancelled, (try? await wait { next($0) != nil }) != nil,
+                let part = state.withLock({ next($0) })
+            {
+                last = part.number
+                do throws(SinkError) {
+                    let files = try await Self.encoding.run(part.prepare)
+                    group.addTask { await self.stage(part.number, files) }
+                } catch {
+                    return change { $0.staged[part.number] = .failure(error) }
+                }
+            }
         }
     }
 
-    private func upload(_ object: SealedPart.Object, items: Int, _ objects: S3Objects) async throws
-        -> Manifest.Part
-    {
-        let (file, size) = try spool.access(object.file) { path throws(FileDescriptor.Failure) in
-            let file = try FileDescriptor(path, flags: O_RDONLY)
-            return (file, try file.size())
+    private func stage(_ number: Int, _ files: SealedPart.Prepared) async {
+        let isNext = state.withLock { $0.queue.first?.number == number }
+        do {
+            let staged = try await transfer.stage(files, in: names.directory, isNext: isNext)
+            change { $0.staged[number] = .success(staged) }
+        } catch {
+            change { $0.staged[number] = .failure(error) }
         }
-        let (key, content) = (names.directory + object.name, try await FileSlice.read(file, 0..<size))
-        _ = try await objects.put(key, content, metadata: ["items": "\(items)"])
-        return Manifest.Part(key: key, items: items, bytes: size, sha256: content.hash.description)
+    }
+
+    private func publishParts(_ objects: S3Objects) async throws {
+        // An earlier process may have died between an upload and its manifest.
+        var isListed = !context.isResuming
+        var listedAt = LoopInstant.now()
+        while true {
+            let (count, isIdle, isClosing) = state.withLock {
+                ($0.lastUploaded, $0.queue.isEmpty, $0.isClosing)
+            }
+            let isDue = listedAt.milliseconds(to: .now()) >= PartManifest.pauseMs(parts: count)
+            if !isListed, !isClosing, isDue {
+                try await writePartialManifest(objects)
+                isListed = true
+                listedAt = .now()
+            } else if !isListed, !isClosing, isIdle {
+                try await Task.sleep(for: .milliseconds(100))
+                continue
+            }
+            try await wait { !$0.queue.isEmpty || $0.isClosing }
+            guard let part = state.withLock({ $0.queue.first }) else { break }
+            try await publish(part)
+            isListed = false
+        }
+        if state.withLock({ $0.writesManifest }) {
+            try await writeManifest(objects)
+        } else if !isListed {
+            try await writePartialManifest(objects)
+        }
+    }
+
+    private func publish(_ part: SealedPart) async throws {
+        try await wait { $0.staged[part.number] != nil }
+        guard let staged = try state.withLock({ $0.staged.removeValue(forKey: part.number) })?.get() else {
+            preconditionFailure("only this task takes staged parts")
+        }
+        let uploaded = try await transfer.publish(staged, in: names.directory)
+        let files = [staged.files.index?.file, staged.files.object.file, part.source].compactMap(\.self)
+        try await BlockingPool.disk.run { [spool] () throws(SinkError) in
+            try spool.record(uploaded)
+            for file in files { try spool.remove(file) }
+        }
+        change { state in
+            state.lastUploaded = state.queue.removeFirst().number
+            state.hasUnlistedParts = true
+        }
     }
 
     private func writePartialManifest(_ objects: S3Objects) async throws {
@@ -369,7 +455,9 @@ final class PartUploader: Sendable {
                 if isMet(state) { return nil }
                 guard !Task.isCancelled else {
                     // A shard's engine recognizes its own cancellation by `closed`.
-                    guard !state.isShared, let error = client.lastError else { throw .closed(path: name) }
+                    guard !state.isShared, let error = client.health.lastError else {
+                        throw .closed(path: name)
+                    }
                     throw refusal(error.message)
                 }
                 let (changes, waiter) = AsyncStream<Void>.makeStream()

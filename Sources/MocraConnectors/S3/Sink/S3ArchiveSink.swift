@@ -43,8 +43,18 @@ final class S3ArchiveSink: ArchiveUploadingSink, WarningSource {
         }
     }
 
+    func wait(for receipt: ArchiveReceipt) async -> SinkError? {
+        defer { if Task.isCancelled { uploader.setUrgent(false, for: receipt) } }
+        return await withTaskCancellationHandler {
+            await receipt.wait()
+        } onCancel: {
+            uploader.setUrgent(true, for: receipt)
+        }
+    }
+
     func close() async throws(SinkError) {
         guard !isClosed.exchange(true, ordering: .acquiringAndReleasing) else { return }
+        uploader.setUrgent(true, for: self)
         events.yield(.close)
         events.finish()
         await task.value
@@ -74,6 +84,7 @@ final class S3ArchiveSink: ArchiveUploadingSink, WarningSource {
     private func number(of part: String) -> Int? { spool.ids.withLock { $0.numbers[part] } }
 
     func setMissingNodes(_ names: [String]) { uploader.setMissingNodes(names) }
+    func setPatience(_ patience: UploadPatience) { uploader.patience.callback = patience }
     func share() { uploader.share() }
     func runHasCompleted() { uploader.runHasCompleted() }
 }
@@ -86,9 +97,6 @@ private actor ArchiveSpool {
         case aged(part: Int)
         case close
     }
-
-    /// How long pages wait for the uploader before the run fails. Nothing cancels their wait.
-    private static let stallMs = 60_000
 
     nonisolated let pages: ArchiveQueue
     /// The parts that this process has opened or found on its disk, and the one that it opened last.
@@ -111,6 +119,8 @@ private actor ArchiveSpool {
         self.context = context
         self.events = events
         pages = ArchiveQueue(isCompressed: uploader.destination.compression == .gzip)
+        // The upload reads a part again, so only a writer with a backlog skips the page cache.
+        options.directBytesMin = 3 << 20
     }
 
     deinit { thread.stop() }
@@ -152,8 +162,8 @@ private actor ArchiveSpool {
         guard waiting ? !pages.isEmpty : pages.hasBatch else { return }
         try queueLeftovers()
         if part?.byteCount ?? 0 >= uploader.destination.rotateBytes {
-            try await uploader.waitForRoom(stallMs: Self.stallMs)
-            try seal()
+            try await uploader.waitForRoomUnlessUrgent()
+            if uploader.hasRoom { try seal() }
         }
         let batch = pages.takeEncoded(waiting: waiting)
         do throws(SinkError) {

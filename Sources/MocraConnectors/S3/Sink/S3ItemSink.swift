@@ -60,6 +60,7 @@ final class S3ItemSink: ItemUploadingSink, WarningSource {
         try await uploader.close(isOptional: uploader.isShared)
     }
 
+    func setPatience(_ patience: UploadPatience) { uploader.patience.callback = patience }
     func share() { uploader.share() }
     func runHasCompleted() { uploader.runHasCompleted() }
     func setEscapesFormulas(_ escapes: Bool) { spool.escapesFormulas.store(escapes, ordering: .relaxed) }

@@ -10,11 +10,13 @@ internal import MocraFastPath
 /// format.json     what all parts must have in common, such as columns
 /// verified        exists once the server has accepted the destination
 /// uploaded.jsonl  one `Manifest.Part` for each uploaded part
+/// unfinished.json the multipart uploads that are neither completed nor aborted
 /// ```
 struct SpoolDirectory: Sendable {
     static let namesFile = "names.json"
     static let formatFile = "format.json"
     static let verifiedFile = "verified"
+    static let unfinishedFile: String = "unfinished.json"
     private static let prefix = SinkContext.spoolPrefix
     private static let blockBytes = 1 << 20
     private static let ledgerFile = "uploaded.jsonl"
@@ -69,9 +71,9 @@ struct SpoolDirectory: Sendable {
         }
     }
 
-    /// Makes the directory exist and be empty.
+    /// Makes the directory exist and be empty, except for the list of uploads to abort.
     func clear() throws(SinkError) {
-        for name in try files() { try remove(name) }
+        for name in try files() where name != Self.unfinishedFile { try remove(name) }
         try access("") { _ throws(FileDescriptor.Failure) in try FileWriter.makeDirectories(path) }
     }
 

@@ -12,6 +12,7 @@ final class BodySaver: Sendable {
 
     private let saving: FileSaving
     private let mayStream: Rule?
+    private let patience: UploadPatience?
     /// Whether the start of a saved body stays in memory even if it is not text, as an archive needs.
     private let keepsBodies: Bool
     /// The defaults for a request without limits of its own.
@@ -36,11 +37,12 @@ final class BodySaver: Sendable {
 
     init(
         _ saving: FileSaving, keepsBodies: Bool, _ limits: FetchConfiguration, fileBytesMax: Int?,
-        mayStream: Rule?, isOvertime: @escaping @Sendable () -> Bool,
+        mayStream: Rule?, patience: UploadPatience?, isOvertime: @escaping @Sendable () -> Bool,
         fail: @escaping @Sendable (SinkError) -> Void
     ) {
         self.fileBytesMax = fileBytesMax
         self.mayStream = mayStream
+        self.patience = patience
         self.isOvertime = isOvertime
         self.saving = saving
         self.keepsBodies = keepsBodies
@@ -171,7 +173,7 @@ final class BodySaver: Sendable {
                 if isOpen {
                     try await writer.append(buffer)
                 } else {
-                    answer.savedFile = try await writer.finish(with: buffer)
+                    answer.savedFile = try await writer.finish(with: buffer, patience: patience)
                 }
             } catch {
                 fail(error)

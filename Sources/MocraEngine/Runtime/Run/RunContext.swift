@@ -44,6 +44,8 @@ final class RunContext: Sendable {
     let routing: SinkRouting
     /// Nil unless the sinks would replace earlier output.
     let outputHold: OutputHold?
+    /// Nil for an in-memory run.
+    let patience: UploadPatience?
 
     let parserPool: ParserPool
     let cache: ModuleCache
@@ -110,6 +112,7 @@ final class RunContext: Sendable {
             ?? .inMemory(WorkflowKeeper())
         (self.storage, sinks) = (storage, itemSinks)
         (outputHold, waitsForOutages) = (OutputHold(files: options.replacedFiles), options.waitsForOutages)
+        patience = state.map { .init(isNewRun: $0.opening.isNew, reportTrouble: options.onUploadTrouble) }
         marks = RunMarks(state?.opening.marks ?? []) { storage.putMeta($0, [1], host: "") }
         let cookies =
             state.map(\.sessions) ?? SessionCookies.begun(modules, isDefault: download.enableSession)

@@ -59,6 +59,8 @@ public struct RunOptions: Sendable, Equatable {
     package var onOutputsRefused: (@Sendable () -> Void)?
     /// Gets a line now and then during long work before the first fetch, such as a migration.
     package var onStartProgress: (@Sendable (String) -> Void)?
+    /// Gets the reason while an object store takes no saved files, and nil once it does again.
+    package var onUploadTrouble: (@Sendable (String?) -> Void)?
     /// Further directories whose disks `store.disk_reserve` covers.
     package var outputDirectories: [String] = []
     /// Whether a failure that our own network may have caused waits for a check, and then for recovery.

@@ -23,7 +23,7 @@ final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
             saving, keepsBodies: rules.readsSavedBodies || context.plan.recordsResponses,
             context.limits.fetch,
             fileBytesMax: context.plan.configuration.download.maxFileSizeBytes,
-            mayStream: usage?.streamingRule(for: attempt),
+            mayStream: usage?.streamingRule(for: attempt), patience: context.patience,
             isOvertime: { coordinator.stopCause == .maxTime }, fail: { coordinator.end(.failed(.sink($0))) })
         return .next
     }

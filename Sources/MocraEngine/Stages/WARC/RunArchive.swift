@@ -7,6 +7,8 @@ import Synchronization
 /// one for a completed page.
 final class RunArchive: Feature, ResponseStage, SideResponseStage {
     private let sinks: [any ArchiveSink]
+    /// Each of `sinks`, if it uploads.
+    private let uploadingSinks: [(any ArchiveUploadingSink)?]
     private let modules: [CompiledModule]
     private let userAgent: String
     private let acceptEncoding: String
@@ -28,6 +30,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         (hold, isDurable) = (context.outputHold, context.durable != nil)
         let configuration = context.plan.configuration
         (sinks, modules) = (context.plan.sinks.compactMap { $0 as? any ArchiveSink }, context.modules)
+        uploadingSinks = sinks.map { $0 as? any ArchiveUploadingSink }
         userAgent = configuration.download.effectiveUserAgent
         acceptEncoding = configuration.download.fetch.acceptEncoding
         keepsCodings = configuration.download.archivesReceivedBodies
@@ -164,10 +167,11 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
             // A downloader of the author's own may send what the fetch core refuses to.
             page.request = Array("\(request.method) \(request.url.requestTarget) HTTP/1.1\r\n\r\n".utf8)
         }
-        return sinks.compactMap { [page] sink in
+        return zip(sinks, uploadingSinks).compactMap { [page] sink, uploading in
             @Sendable func start() -> Attempt.Write {
                 let receipt = sink.add(page)
-                return { await receipt.wait() }
+                guard let uploading else { return { await receipt.wait() } }
+                return { await uploading.wait(for: receipt) }
             }
             guard let hold, hold.isHolding else { return start() }
             let bytes = 1_024 + page.body.count + (page.gzippedBody?.count ?? 0)

@@ -1,0 +1,56 @@
+import Testing
+
+@testable import MocraSupport
+
+@Suite struct ResourcePlanTests {
+    private func plan(
+        cpus: Int, mib: Int, descriptors: Int = 1 << 20, _ overrides: ResourcePlan.Overrides = .init()
+    ) -> ResourcePlan {
+        ResourcePlan(
+            ProcessResources(cpus: cpus, memoryBytes: mib << 20, descriptors: descriptors), overrides)
+    }
+
+    /// CPUs and MiB; then loops, parsers, encoders, converters and uploads; then the MiB of the queue, the
+    /// block cache and the memtables.
+    private static let table: [[Int]] = [
+        [1, 256, 1, 1, 1, 1, 4, 15, 10, 16],
+        [64, 512, 1, 1, 2, 1, 12, 40, 28, 28],
+        [64, 1_024, 2, 2, 4, 1, 26, 85, 59, 59],
+        [2, 8_192, 2, 2, 2, 2, 16, 256, 128, 80],
+        [16, 65_536, 16, 16, 16, 16, 32, 1_024, 1_024, 320],
+        [192, 1_572_864, 192, 192, 192, 192, 64, 12_288, 12_288, 320],
+    ]
+
+    @Test(arguments: table)
+    func `threads and budgets follow the scarcer of CPUs and memory`(row: [Int]) {
+        let plan = plan(cpus: row[0], mib: row[1])
+        let counts: [Int] = [plan.loops, plan.parsers, plan.encoders, plan.converters, plan.uploads]
+        let sizes: [Int] = [plan.queueBytes, plan.blockCacheBytes, plan.memtableBytes].map { $0 >> 20 }
+        #expect(counts == Array(row[2..<7]))
+        #expect(sizes == Array(row[7...]))
+    }
+
+    @Test(arguments: [1, 2, 3, 8, 64, 192], [256, 384, 512, 1_023, 1_024, 4_096, 98_304, 1_572_864])
+    func `the budgets leave a margin, which is a quarter from 512 MiB`(cpus: Int, mib: Int) {
+        let margin: Int = mib < 512 ? mib / 8 : mib / 4
+        #expect(plan(cpus: cpus, mib: mib).totalBytes >> 20 <= mib - margin)
+    }
+
+    @Test(arguments: [[1, 20_000, 8_192], [4, 20_000, 3_750], [1, 1_024, 1_024], [16, 20_000, 1_024]])
+    func `loops divide the descriptors`(row: [Int]) {
+        #expect(plan(cpus: row[0], mib: 16_384, descriptors: row[1]).connectionsPerLoop == row[2])
+    }
+
+    @Test func `further loops take their memory from the other budgets`() {
+        var overrides = ResourcePlan.Overrides()
+        overrides.loops = 8
+        let plan = plan(cpus: 2, mib: 1_024, overrides)
+        #expect(plan.loops == 8)
+        #expect(plan.totalBytes < 900 << 20)
+    }
+
+    @Test func `the allocator is limited only where memory is short`() {
+        #expect(plan(cpus: 2, mib: 8_192).allocator == nil)
+        #expect(plan(cpus: 64, mib: 1_024).allocator?.arenas == 12)
+    }
+}

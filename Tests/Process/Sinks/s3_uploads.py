@@ -1,0 +1,215 @@
+"""Parallel uploads to S3, and runs that outlast a failure of their store."""
+
+import contextlib
+import json
+import random
+import re
+import signal
+import subprocess
+import threading
+from pathlib import Path
+
+import pytest
+import serving
+from harness import Lab, site_module, wait_until
+from Sinks.s3 import NO_KEYS, Mocra, crawl, credential_sources, serve_files, urls
+from Sinks.s3_servers import Call, Gateway, MinIO, Reply, Store, environment, error
+
+pytestmark = pytest.mark.sinks
+
+
+def large_files(lab: Lab, count: int, size: int) -> tuple[str, list[bytes]]:
+    bodies = [b"%PDF" + random.Random(number).randbytes(size) for number in range(count)]
+    return serve_files(lab, {f"/{number}.pdf": body for number, body in enumerate(bodies)}), bodies
+
+
+def has_all(store: Store, bucket: str, bodies: list[bytes]) -> bool:
+    archive = b"".join(store.parts(bucket)[1].values())
+    return all(body in archive for body in bodies)
+
+
+def open_uploads(store: Store, bucket: str) -> set[str]:
+    return {
+        entry["UploadId"] for entry in store.client.list_multipart_uploads(Bucket=bucket).get("Uploads", [])
+    }
+
+
+def recorded_uploads(state: Path) -> set[str]:
+    ids: set[str] = set()
+    for path in state.glob("s3-*/unfinished.json"):
+        with contextlib.suppress(FileNotFoundError):
+            ids |= {upload["id"] for upload in json.loads(path.read_text())}
+    return ids
+
+
+def test_later_parts_upload_early_but_appear_in_order_and_a_resume_aborts_them(lab: Lab) -> None:
+    gateway, (site, bodies) = Gateway(lab), large_files(lab, 4, 1_100_000)
+    store, bucket = gateway.store, gateway.store.bucket()
+    gateway.fault = lambda call: error(503, "SlowDown") if "00001" in call.target else gateway.forward(call)
+    flags = ["-o", f"s3://{bucket}/a.warc?rotate_bytes=1MB", "--set", "download_config.pool_size=1"]
+    process = crawl(lab, gateway, site, *flags, "--state", "state")
+    wait_until("three chunks", lambda: sum("partNumber" in call.target for call in gateway.log) == 3)
+    process.kill()
+    assert not store.keys(bucket) and len(open_uploads(store, bucket)) == 3
+    gateway.fault = None
+    crawl(lab, gateway, "--resume", "state").wait()
+    assert has_all(store, bucket, bodies) and not open_uploads(store, bucket)
+    assert not any(call.method == "GET" for call in gateway.log), "listing needs another permission"
+
+
+def test_the_chunks_of_a_part_are_sent_at_once_and_retried(lab: Lab) -> None:
+    gateway, (site, bodies) = Gateway(lab), large_files(lab, 1, 9_000_000)
+    bucket, both, codes = gateway.store.bucket(), threading.Barrier(2), ["BadDigest", "ThrottlingException"]
+
+    def fault(call: Call) -> Reply:
+        if "partNumber" not in call.target or len(codes) < 2:
+            return gateway.forward(call)
+        both.wait(120)
+        return error(400, codes.pop())
+
+    gateway.fault = fault
+    crawl(lab, gateway, site, "-o", f"s3://{bucket}/a.warc").wait()
+    assert not codes and has_all(gateway.store, bucket, bodies)
+
+
+@pytest.mark.variants
+@pytest.mark.parametrize(
+    "method, status, code", [("PUT", 403, "AccessDenied"), ("POST", 404, "NoSuchUpload")]
+)
+def test_a_refused_or_lost_multipart_upload_is_sent_whole(
+    lab: Lab, method: str, status: int, code: str
+) -> None:
+    gateway, (site, bodies) = Gateway(lab), large_files(lab, 1, 9_000_000)
+    bucket = gateway.store.bucket()
+    gateway.fault = lambda call: (
+        error(status, code) if call.method == method and "uploadId" in call.target else gateway.forward(call)
+    )
+    crawl(lab, gateway, site, "-o", f"s3://{bucket}/a.warc").wait()
+    assert has_all(gateway.store, bucket, bodies) and not open_uploads(gateway.store, bucket)
+
+
+def paused_crawls(lab: Lab, gateway: Gateway, *flags: str) -> dict[str, Mocra]:
+    """By bucket, crawls that wait for space in their spool, for their last upload, and for a saved file."""
+    gateway.fault = lambda call: error(503, "SlowDown") if call.method == "PUT" else gateway.forward(call)
+    site, crawls = large_files(lab, 8, 5000)[0], {}
+    for output in ("-o=s3://{}/a.warc?rotate_bytes=2kB", "-o=s3://{}/a.jsonl", "--save=s3://{}"):
+        bucket = gateway.store.bucket()
+        options = [output.format(bucket), "--state", bucket, "--set", "download_config.pool_size=1", *flags]
+        crawls[bucket] = crawl(lab, gateway, site, *options)
+    wait_until("the reasons", lambda: all("SlowDown: refused; retrying" in c.output for c in crawls.values()))
+    return crawls
+
+
+def check_outputs(store: Store, archive: str, items: str, files: str) -> None:
+    assert len(set(re.findall(rb"Target-URI: (\S+)", b"".join(store.parts(archive)[1].values())))) == 9
+    assert len(store.items(items)) == 9 and len(store.keys(files)) == 8
+
+
+@pytest.mark.parametrize("code", [11, pytest.param(4, marks=pytest.mark.slow)])
+def test_a_signal_or_a_time_limit_ends_the_pause_and_loses_nothing(lab: Lab, code: int) -> None:
+    gateway = Gateway(lab)
+    crawls = paused_crawls(lab, gateway, *(["--max-time", "20s"] if code == 4 else []))
+    if code == 11:
+        for process in crawls.values():
+            process.process.send_signal(signal.SIGINT)
+    for process in crawls.values():
+        process.wait(code, "will be sent on resume")
+    gateway.fault = None
+    for bucket in crawls:
+        crawl(lab, gateway, "--resume", bucket).wait()
+    check_outputs(gateway.store, *crawls)
+
+
+@pytest.mark.slow
+def test_only_a_new_run_without_a_store_or_refused_credentials_give_up(lab: Lab) -> None:
+    gateway, absent, revoking, seed = Gateway(lab), Gateway(lab), Gateway(lab), lab.origin().url(1)
+    crawls = paused_crawls(lab, gateway)
+    absent.kill()
+    flags = [seed, "-o", f"s3://{gateway.store.bucket()}/", "--state"]
+    revoking.fault = lambda call: (
+        error(400, "ExpiredToken") if call.method == "PUT" else revoking.forward(call)
+    )
+    refused = crawl(lab, revoking, *flags, "refused", **NO_KEYS, **credential_sources(lab, revoking)["web"])
+    crawl(lab, absent, *flags, "old", "--max-time", "1s").wait(4)
+    resumed = crawl(lab, absent, "--resume", "old")
+    crawl(lab, absent, *flags, "new").wait(1, "progress is saved")
+    refused.wait(1, "check the AWS credentials")
+    with pytest.raises(subprocess.TimeoutExpired):
+        resumed.process.wait(5)
+    gateway.fault = None
+    absent.start()
+    for process in (resumed, *crawls.values()):
+        process.wait()
+    check_outputs(gateway.store, *crawls)
+
+
+@pytest.mark.slow
+def test_a_nodes_paused_runs_can_be_cancelled_and_survive_its_restart(lab: Lab) -> None:
+    gateway, origin = Gateway(lab), lab.origin()
+    bucket = gateway.store.bucket()
+    gateway.fault = lambda call: error(503, "SlowDown") if call.method == "PUT" else gateway.forward(call)
+    sink = {"type": "s3", "url": f"s3://{bucket}/{{run}}/a.warc", "rotate_bytes": "5kB"}
+    modules = [site_module(name, origin.url(1, pages=pages)) for name, pages in (("few", 1), ("many", 60))]
+    node = lab.node("node", {"modules": modules, "sinks": [sink]})
+    node.environment = environment(gateway.endpoint)
+    node.start()
+    wait_until("readiness", lambda: node.get("/ready") is not False)
+
+    def paused_runs() -> list[str]:
+        runs = [node.dispatch("few"), node.dispatch("many")]
+        wait_until("the pauses", lambda: all(f"run {run}: cannot upload" in node.log for run in runs))
+        return runs
+
+    for run in paused_runs():
+        node.post(f"/runs/{run}/cancel")
+        node.wait_for_run(run, "cancelled")
+    runs = paused_runs()
+    node.stop()
+    gateway.fault = None
+    node.start()
+    for run, pages in zip(runs, (1, 60), strict=True):
+        node.wait_for_run(run)
+        assert gateway.store.parts(bucket, run)[0]["items"] >= pages
+
+
+@pytest.mark.slow
+def test_minio_kills_during_parallel_uploads(lab: Lab) -> None:
+    minio, rng, kills, state = MinIO(lab), random.Random(1), 50, lab.directory / "state"
+    bucket, last, is_over = minio.bucket(), [0], threading.Event()
+
+    def respond(request: serving.Request) -> serving.Reply:
+        """The site goes on until the last kill."""
+        number = int(request.path[1:])
+        if not is_over.is_set():
+            last[0] = max(last[0], number + 8)
+        links = "".join(f'<a href="/{n}">a</a>' for n in range(number, min(number + 8, last[0]) + 1))
+        return serving.Reply(f"{links}<p>{random.Random(number).randbytes(180_000).hex()}</p>")
+
+    site = lab.serve(respond).base_url
+    flags = [f"-o=s3://{bucket}/{name}/a.{name}?rotate_bytes=1MB" for name in ("jsonl", "warc")]
+    flags += ["--select", "text=css:p::text", "--set", "frontier.trap_guard=false", "--concurrency", "8"]
+    process, recorded = crawl(lab, minio, site + "/0", *flags, "--state", state), set[str]()
+    for _ in range(kills):
+        fresh, count = set[str](), rng.randrange(2, 12)
+
+        def is_due(fresh: set[str] = fresh, count: int = count) -> bool:
+            current = recorded_uploads(state) - recorded
+            fresh |= current
+            return len(current) >= 2 and len(fresh) >= count
+
+        wait_until("parallel uploads", is_due, interval=0.005)
+        process.kill()
+        recorded.update(recorded_uploads(state))
+        for name in ("jsonl", "warc"):
+            numbers = re.findall(rf"-(\d{{5}})\.{name}", str(minio.keys(bucket, name)))
+            assert list(map(int, numbers)) == list(range(1, len(numbers) + 1)), "a part is missing"
+        process = crawl(lab, minio, "--resume", state)
+    is_over.set()
+    process.wait()
+    pages = sorted(f"{site}/{number}" for number in range(last[0] + 1))
+    assert urls(minio.items(bucket, "jsonl/")) == pages
+    parts = minio.parts(bucket, "warc/")[1].values()
+    assert (
+        sorted({url.decode() for part in parts for url in re.findall(rb"Target-URI: (\S+)", part)}) == pages
+    )
+    assert not recorded & open_uploads(minio, bucket)
