@@ -41,6 +41,20 @@ struct FetchWindowTests {
         }
     }
 
+    @Test("A held response that fills the memory budget delays the next fetch, but does not block it")
+    func heldResponse() async throws {
+        let origin = try ScriptedOrigin { _ in .response(body: [UInt8](repeating: 7, count: 2 << 20)) }
+        try await withWindow(FetchWindow(maxBytesPerS: 1 << 36, bodyBytesMax: 1 << 20)) { fetcher in
+            let request = FetchRequest(try WebURL("http://127.0.0.1:\(origin.port)/"))
+            let start = LoopInstant.now()
+            let held = try await fetcher.fetch(request)
+            let next = Fetched(try await fetcher.fetch(request))
+            #expect(start.milliseconds(to: .now()) > 2_000)
+            let first = Fetched(held)
+            #expect(next.bodyBytes == first.bodyBytes)
+        }
+    }
+
     @Test("A bandwidth cap delays fetches without making them time out")
     func cap() async throws {
         // The body is built here, because building it in the handler would count against the timeout.

@@ -14,9 +14,14 @@
 #define EXTENSION_NS 10000000000ull
 #define TOTAL_TIMEOUTS_MAX 20u
 #define IDLE_EXTENSIONS_MAX 2u
+#define LARGE_BODY_BYTES (256u << 10)
+#define RELEASE_WAIT_NS 3000000000ull
 
 // The memory reserved for bodies in all loops, from a fetch's start to the release of its response.
 static _Atomic uint64_t reserved_bytes;
+// The part of it for large, complete bodies, and since when fetches have waited for the release of one, or 0.
+static _Atomic uint64_t complete_bytes;
+static _Atomic uint64_t waiting_since_ns;
 
 static void append(mocra_loop *loop, fetch_list *list, fetch *item) {
     item->window_next = MOCRA_NONE;
@@ -49,7 +54,20 @@ static bool has_memory(mocra_loop *loop, uint64_t bytes) {
     return false;
 }
 
+// Whether a loop may exceed the budget by one more body. Bodies would pile up behind a slower parser, so it
+// waits while complete ones fill the budget. If none is released, their holders may need another fetch first.
+static bool may_exceed(const mocra_loop *loop) {
+    if (complete_bytes <= loop->options.window_body_bytes_max) return true;
+    uint64_t since = 0;
+    if (atomic_compare_exchange_strong(&waiting_since_ns, &since, loop->now)) return false;
+    return loop->now >= since + RELEASE_WAIT_NS;
+}
+
 void window_free_memory(fetch *item) {
+    if (!item->has_place && item->reserved_bytes >= LARGE_BODY_BYTES) {
+        complete_bytes -= item->reserved_bytes;
+        waiting_since_ns = 0;
+    }
     atomic_fetch_sub_explicit(&reserved_bytes, item->reserved_bytes, memory_order_relaxed);
     item->reserved_bytes = 0;
 }
@@ -86,7 +104,7 @@ static bool admit(mocra_loop *loop, fetch *item) {
     uint64_t bytes = item->body_bytes_max < own->body_estimate ? item->body_bytes_max : own->body_estimate;
     if (item->lookup_only) bytes = 0;
     // A loop with nothing in flight may exceed the memory budget, which guarantees progress.
-    if (is_over_cap(loop) || (own->in_flight > 0 && !has_memory(loop, bytes))) {
+    if (is_over_cap(loop) || ((own->in_flight > 0 || !may_exceed(loop)) && !has_memory(loop, bytes))) {
         set_flag(&own->is_starved, &own->path->starved_loops, false);
         return false;
     }
@@ -170,6 +188,7 @@ void window_leave(mocra_loop *loop, fetch *item, int error) {
         // Replace the estimate with the actual size, which stays reserved until the response is released.
         window_free_memory(item);
         if (error == MOCRA_OK) reserve(item, size);
+        if (item->reserved_bytes >= LARGE_BODY_BYTES) complete_bytes += item->reserved_bytes;
         if (error == MOCRA_OK && !item->lookup_only && item->body_bytes_max >= PAGE_LIMIT_BYTES) {
             if (size < ESTIMATE_BYTES_MIN) size = ESTIMATE_BYTES_MIN;
             // The estimate rises faster than it falls.
@@ -243,7 +262,7 @@ static void resume_transfers(mocra_loop *loop) {
         uint64_t missing =
             item->wanted_bytes > item->reserved_bytes ? item->wanted_bytes - item->reserved_bytes : 0;
         is_short = is_short || !has_memory(loop, missing);
-        if (is_short && !own->has_favourite) {
+        if (is_short && !own->has_favourite && may_exceed(loop)) {
             own->favourite = item->index;
             own->has_favourite = true;
         }

@@ -183,7 +183,7 @@ def test_minio_kills_during_parallel_uploads(lab: Lab) -> None:
         if not is_over.is_set():
             last[0] = max(last[0], number + 8)
         links = "".join(f'<a href="/{n}">a</a>' for n in range(number, min(number + 8, last[0]) + 1))
-        return serving.Reply(f"{links}<p>{random.Random(number).randbytes(180_000).hex()}</p>")
+        return serving.Reply(f"{links}<p>{random.Random(number).randbytes(110_000).hex()}</p>")
 
     site = lab.serve(respond).base_url
     flags = [f"-o=s3://{bucket}/{name}/a.{name}?rotate_bytes=1MB" for name in ("jsonl", "warc")]
@@ -205,6 +205,10 @@ def test_minio_kills_during_parallel_uploads(lab: Lab) -> None:
             assert list(map(int, numbers)) == list(range(1, len(numbers) + 1)), "a part is missing"
         process = crawl(lab, minio, "--resume", state)
     is_over.set()
+    # A page that was being parsed at several kills is suspected of causing them.
+    if process.process.wait(300) == 3:
+        lab.mocra("dlq", "requeue", "--all", "--state", state)
+        process = crawl(lab, minio, "--resume", state)
     process.wait()
     pages = sorted(f"{site}/{number}" for number in range(last[0] + 1))
     assert urls(minio.items(bucket, "jsonl/")) == pages
