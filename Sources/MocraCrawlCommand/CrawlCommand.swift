@@ -132,8 +132,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         var options = RunOptions(maxTimeMs: try maxTimeMs(), startsAgain: goesOn && hasSeeds)
         options.history.confirmsRemovals = changeOptions.confirmRemovals
         options.history.adoptsRows = changeOptions.adoptRows
-        options.onUploadTrouble = { Terminal.printError("mocra: " + ($0 ?? "uploads have resumed")) }
-        if !reporting.quiet { options.onStartProgress = { Terminal.printError("mocra: \($0)") } }
+        printProgress(of: &options)
         options.hostOrders = try state.map { HostOrders(try CrawlOverrides(state: $0.path).read()) }
         do {
             let configuration = try plan.engineConfiguration(over: try plan.settings(), state: state?.path)
@@ -362,6 +361,11 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         }
         let code = links?.exitCode(after: summary) ?? summary.exitCode
         if code != ExitError.done { throw ExitError(code) }
+    }
+
+    private func printProgress(of options: inout RunOptions) {
+        options.onUploadTrouble = { Terminal.printError("mocra: " + ($0 ?? "uploads have resumed")) }
+        if !reporting.quiet { options.onStartProgress = { Terminal.printError("mocra: \($0)") } }
     }
 
     private static func signals(stopping engine: Engine, isQuiet: Bool) -> Signals {

@@ -7,6 +7,7 @@ import re
 import signal
 import subprocess
 import threading
+import time
 from pathlib import Path
 
 import pytest
@@ -190,14 +191,12 @@ def test_minio_kills_during_parallel_uploads(lab: Lab) -> None:
     flags += ["--select", "text=css:p::text", "--set", "frontier.trap_guard=false", "--concurrency", "8"]
     process, recorded = crawl(lab, minio, site + "/0", *flags, "--state", state), set[str]()
     for _ in range(kills):
-        fresh, count = set[str](), rng.randrange(2, 12)
-
-        def is_due(fresh: set[str] = fresh, count: int = count) -> bool:
-            current = recorded_uploads(state) - recorded
-            fresh |= current
-            return len(current) >= 2 and len(fresh) >= count
-
-        wait_until("parallel uploads", is_due, interval=0.005)
+        # A backlog makes several uploads start together.
+        minio.process.send_signal(signal.SIGSTOP)
+        wait_until("a backlog", lambda: len(list(state.glob("s3-*/*.warc"))) >= 6)
+        minio.process.send_signal(signal.SIGCONT)
+        wait_until("parallel uploads", lambda: len(recorded_uploads(state) - recorded) >= 2, interval=0.002)
+        time.sleep(rng.random() * 0.3)
         process.kill()
         recorded.update(recorded_uploads(state))
         for name in ("jsonl", "warc"):

@@ -92,10 +92,8 @@ final class RunContext: Sendable {
             coordinator.addStartOrigins(module.trustedOrigins, module: index)
         }
         self.coordinator = coordinator
-        let politeness = RunPoliteness(
-            configuration, modules, options,
-            robotsCache: Self.robotsCache(plan, options, plan.recordsResponses ? nil : loops),
-            state: state)
+        let robots = Self.robotsCache(plan, options, plan.recordsResponses ? nil : loops)
+        let politeness = RunPoliteness(configuration, modules, options, robotsCache: robots, state: state)
         self.politeness = politeness
         let defaultOverrides = ListRetries.overrides(modules, configuration)
         limits = RunLimits(
