@@ -1,4 +1,3 @@
-import CMocraOS
 import Glibc
 import Synchronization
 
@@ -37,8 +36,6 @@ public final class JSONLinesFile: Sendable {
 
     private let state: Mutex<State>
     let isRegular: Bool
-    /// Writes of at least this size bypass the page cache, and so wait for the disk.
-    let directBytesMin: Atomic<Int> = Atomic(.max)
     /// Nil unless the file is in an encrypted directory.
     private let sealed: SealedFile?
     /// Each write is a self-delimiting frame rather than lines.
@@ -279,7 +276,6 @@ public final class JSONLinesFile: Sendable {
                 throw Self.error(error.code, path: path)
             }
         }
-        let isDirect = isRegular && bytes.count >= directBytesMin.load(ordering: .relaxed)
         while position < bytes.count {
             var room = bytes.count - position
             if stallTimeoutMs != nil, !isRegular {
@@ -289,9 +285,7 @@ public final class JSONLinesFile: Sendable {
             }
             let part = bytes.extracting(position..<(position + room))
             let written = unsafe part.withUnsafeBufferPointer {
-                unsafe isDirect
-                    ? mocra_direct_append(descriptor, $0.baseAddress, room)
-                    : Glibc.write(descriptor, $0.baseAddress, room)
+                unsafe Glibc.write(descriptor, $0.baseAddress, room)
             }
             if written > 0 {
                 position += written

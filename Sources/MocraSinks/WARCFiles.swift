@@ -1,5 +1,4 @@
 import MocraFastPath
-import Synchronization
 
 /// Writes one WARC file, which starts with a `warcinfo` record, and its index.
 ///
@@ -8,9 +7,6 @@ package struct WARCFiles: ~Copyable {
     package struct Options: Sendable {
         /// Extra fields for each file's `warcinfo` record.
         package var facts: [(name: String, value: String)] = []
-        /// Batches of this size bypass the page cache if they are synced anyway. Filling the cache would take
-        /// most of the writer's time.
-        package var directBytesMin: Int = 128 << 10
 
         package init(facts: [(name: String, value: String)] = []) { self.facts = facts }
     }
@@ -37,7 +33,7 @@ package struct WARCFiles: ~Copyable {
         throws(SinkError)
     {
         let file = try JSONLinesFile(
-            path: path, appending: appending, bufferBytes: 3 << 20, takesFrames: true)
+            path: path, appending: appending, bufferBytes: 1 << 20, takesFrames: true)
         let index = try JSONLinesFile(path: Self.indexPath(path), appending: appending)
         let valid = try stored?.matches(ExistingFile(index.path)) == true ? stored : nil
         offset = appending ? try Self.recover(path, file, index, after: valid) : 0
@@ -92,7 +88,6 @@ package struct WARCFiles: ~Copyable {
 
     /// Writes the appended records, and syncs them if `isDurable`.
     package mutating func commit(isDurable: Bool) throws(SinkError) {
-        file.directBytesMin.store(isDurable ? options.directBytesMin : .max, ordering: .relaxed)
         if isDurable { _ = try file.commit() } else { try file.flush() }
         // An index that a new archive replaces must not outlive the old archive.
         if offset == 0, isDurable { _ = try index.commit() }

@@ -58,7 +58,9 @@ enum ArrowChecks {
             only: ["Sources/MocraExtraction/Content", "Tests/CMocraContentTests"]),
         ImportRule(
             module: "CMocraOS", within: ["Sources", "Tests"],
-            only: ["Sources/MocraExtraction/Content", "Sources/MocraSinks", "Sources/MocraCrawlCommand"]),
+            only: [
+                "Sources/MocraExtraction/Content", "Sources/MocraSinks/Files", "Sources/MocraCrawlCommand",
+            ]),
         ImportRule(
             module: "CMocraJSON", within: ["Sources", "Tests"],
             only: ["Sources/MocraExtraction", "Tests/CMocraJSONTests"]),

@@ -1,8 +1,6 @@
-// Linux file calls that Swift's Glibc module does not offer.
+// Linux file calls that Swift's Glibc module lacks.
 #ifndef MOCRA_FILES_H
 #define MOCRA_FILES_H
-
-#include <sys/types.h>
 
 typedef enum mocra_file_source {
     // The file has no source attribute, or its file system has no extended attributes.
@@ -19,10 +17,6 @@ int mocra_file_create_unnamed(const char *directory);
 
 // Gives such a file a name that must not exist yet. Returns 0 or -errno.
 int mocra_file_link(int descriptor, const char *path);
-
-// As write(2) at the end of a regular file, and likewise may write only part of the bytes.
-// Whole pages go straight to the disk if the file system allows that, which saves most of the CPU time.
-ssize_t mocra_direct_append(int descriptor, const void *bytes, size_t count);
 
 // Records where a file came from in an extended attribute, if the file system allows that.
 void mocra_file_set_source(int descriptor, const char *source);

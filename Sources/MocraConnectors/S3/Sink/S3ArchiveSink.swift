@@ -119,8 +119,6 @@ private actor ArchiveSpool {
         self.context = context
         self.events = events
         pages = ArchiveQueue(isCompressed: uploader.destination.compression == .gzip)
-        // The upload reads a part again, so only a writer with a backlog skips the page cache.
-        options.directBytesMin = 3 << 20
     }
 
     deinit { thread.stop() }
