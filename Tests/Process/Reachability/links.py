@@ -239,7 +239,7 @@ def test_bodies_in_flight_fit_a_memory_limit(lab):
 
     def slowly():
         yield page
-        time.sleep(5)
+        time.sleep(2)
         yield b"</script>"
 
     own = [line.strip().split(":", 2)[2] for line in open("/proc/self/cgroup") if ":memory:" in line]
