@@ -32,6 +32,7 @@ extension EngineConfiguration {
         overrides.connectionsPerLoop = download.poolSize
         overrides.queueBytes = frontier.explicitMemoryBudgetMb.map { $0 << 20 }
         overrides.blockCacheBytes = store.explicitBlockCacheMb.map { $0 << 20 }
+        if raft.isEnabled, raft.shards > 0 { overrides.stores = 2 }
         return overrides
     }
 }

@@ -49,6 +49,16 @@ import Testing
         #expect(plan.totalBytes < 900 << 20)
     }
 
+    @Test func `two stores share their budgets only where memory is short`() {
+        var overrides = ResourcePlan.Overrides()
+        overrides.stores = 2
+        let small: ResourcePlan = plan(cpus: 2, mib: 1_024, overrides)
+        let ample: ResourcePlan = plan(cpus: 2, mib: 8_192, overrides)
+        let added: Int = ample.totalBytes - plan(cpus: 2, mib: 8_192).totalBytes
+        let sizes: [Int] = [small.blockCacheBytes, small.memtableBytes, added].map { $0 >> 20 }
+        #expect(sizes == [29, 29, 208])
+    }
+
     @Test func `the allocator is limited only where memory is short`() {
         #expect(plan(cpus: 2, mib: 8_192).allocator == nil)
         #expect(plan(cpus: 64, mib: 1_024).allocator?.arenas == 12)

@@ -11,6 +11,8 @@ package struct ResourcePlan: Sendable {
         package var connectionsPerLoop: Int?
         package var queueBytes: Int?
         package var blockCacheBytes: Int?
+        /// A node with shards keeps them in a second store.
+        package var stores: Int = 1
 
         package init() {}
     }
@@ -36,6 +38,8 @@ package struct ResourcePlan: Sendable {
     package let parsers: Int
     /// For queued URLs. The caches of hosts and seen URLs are sized from it.
     package let queueBytes: Int
+    private let stores: Int
+    /// For each store, like `memtableBytes`.
     package let blockCacheBytes: Int
     package let memtableBytes: Int
     /// RocksDB's flushes and compactions.
@@ -77,10 +81,11 @@ package struct ResourcePlan: Sendable {
         let cacheBytesMax: Int = 64 * mib * loops
         // With its overshoot and its caches, the queue takes 28%.
         queueBytes = overrides.queueBytes ?? fit(13 * percent, 4 * mib, max(256 * mib, cacheBytesMax))
-        blockCacheBytes =
-            overrides.blockCacheBytes ?? fit(9 * percent, 8 * mib, max(128 * mib, cacheBytesMax))
+        stores = overrides.stores
+        let storeBytes: Int = 9 * percent / overrides.stores
+        blockCacheBytes = overrides.blockCacheBytes ?? fit(storeBytes, 8 * mib, max(128 * mib, cacheBytesMax))
         // A stop has to flush the memtables, which bounds them on any machine.
-        memtableBytes = fit(9 * percent, 16 * mib, 40 * mib * fit(loops, 2, 8))
+        memtableBytes = fit(storeBytes, 16 * mib, 40 * mib * fit(loops, 2, 8))
         storeJobs = fit(cpus / 4, 2, loops)
 
         archiveBytesPerLoop = fit(5 * percent / loops, 4 * mib, 64 * mib)
@@ -109,8 +114,8 @@ package struct ResourcePlan: Sendable {
             each("parser threads", parsers, Self.parserBytes),
             whole("queued URLs", queueBytes),
             whole("hosts and seen URLs", queueBytes / 6 * 7),
-            whole("block cache", blockCacheBytes),
-            whole("memtables", memtableBytes),
+            whole("block cache", stores * blockCacheBytes),
+            whole("memtables", stores * memtableBytes),
             whole("archive queue", loops * archiveBytesPerLoop),
             each("compression threads", encoders, Self.encoderBytes),
             each("part encoders", partEncoders, 3 * rowGroupBytes),
