@@ -10,14 +10,14 @@ package struct StepRendering: Sendable {
     /// Writes the page's screenshot, if it has one, and records its path.
     ///
     /// - Parameter variant: Tells apart the requests for one URL.
-    package func saveScreenshot(of page: inout RenderedPage, url: WebURL, variant: UInt64?)
-        async throws(SinkError)
-    {
+    package func saveScreenshot(
+        of page: inout RenderedPage, url: WebURL, variant: UInt64?, patience: UploadPatience?
+    ) async throws(SinkError) {
         guard let screenshotDirectory, let image = page.result.screenshot else { return }
         let query = url.query.map { "\($0)&" } ?? ""
         // A URL that would become too long keeps its plain name.
         let source = variant.flatMap { try? url.withQuery(query + String($0, radix: 36)) } ?? url
         let writer = FileWriter(in: screenshotDirectory, name: FileName(screenshotOf: source))
-        page.result.screenshotPath = try await writer.finish(with: image).path
+        page.result.screenshotPath = try await writer.finish(with: image, patience: patience).path
     }
 }

@@ -12,7 +12,8 @@ from pathlib import Path
 
 import pytest
 import serving
-from harness import Lab, site_module, wait_until
+from Browser import scripted
+from harness import Lab, Skip, site_module, wait_until
 from Sinks.s3 import NO_KEYS, Mocra, crawl, credential_sources, serve_files, urls
 from Sinks.s3_servers import Call, Gateway, MinIO, Reply, Store, environment, error
 
@@ -119,6 +120,23 @@ def test_a_signal_or_a_time_limit_ends_the_pause_and_loses_nothing(lab: Lab, cod
     for bucket in crawls:
         crawl(lab, gateway, "--resume", bucket).wait()
     check_outputs(gateway.store, *crawls)
+
+
+@pytest.mark.slow
+def test_a_screenshot_waits_for_its_store(lab: Lab) -> None:
+    if not Path(scripted.SHELL).exists():
+        raise Skip("chromium-headless-shell is not installed: run scripts/bootstrap --test")
+    gateway = Gateway(lab)
+    bucket = gateway.store.bucket()
+    gateway.fault = lambda call: error(503, "SlowDown") if call.method == "PUT" else gateway.forward(call)
+    step = {"key": "page", "render": {"screenshot": f"s3://{bucket}"}, "fields": {"a": "css:a::text"}}
+    module = scripted.module(lab, large_files(lab, 1, 10)[0], step)
+    limits = scripted.browser(wait_ms=90_000, timeout_ms=500_000)
+    process = crawl(lab, gateway, module, *limits, "-o", "items.jsonl", "--state", "state")
+    wait_until("the reason", lambda: "SlowDown: refused; retrying" in process.output)
+    gateway.fault = None
+    process.wait()
+    assert len(gateway.store.keys(bucket)) == 1
 
 
 @pytest.mark.slow

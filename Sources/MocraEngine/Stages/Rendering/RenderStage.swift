@@ -174,7 +174,8 @@ final class RenderStage: ResponseStage, VerdictStage {
         }
         do throws(SinkError) {
             let salt = attempt.page.request.work?.salt ?? 0
-            try await step?.saveScreenshot(of: &page, url: attempt.url, variant: salt == 0 ? nil : salt)
+            try await step?.saveScreenshot(
+                of: &page, url: attempt.url, variant: salt == 0 ? nil : salt, patience: context.patience)
         } catch {
             return .failRun(.sink(error))
         }
