@@ -37,12 +37,14 @@ import Testing
         #expect(begins(machine([.overfull], links: 10_000)))
     }
 
-    @Test func `a full batch behind a running one takes no more links`() {
+    @Test func `a full batch behind a running one holds pages back, unless the lanes stop`() {
         var machine = machine([.overfull], links: 10_000)
         _ = machine.beginsBatch(queued: 0, at: start)
-        #expect(machine.intake == .all)
+        #expect(!machine.holdsPages)
         machine.add(links: 10_000, bytes: 1_000_000, areAllRefused: false, at: start)
-        #expect(machine.intake == .nothing && !begins(machine))
+        #expect(machine.holdsPages && !begins(machine))
+        machine.supplyChanged(from: .overfull, to: .short)
+        #expect(!machine.holdsPages)
         machine.batchEnded()
         #expect(begins(machine))
     }

@@ -46,8 +46,11 @@ struct SieveMachine: Sendable {
     /// Whether the next batch is complete before the last has ended.
     var isFull: Bool { bytes >= bytesMax || links >= Self.batchLinks.upperBound }
 
+    /// Whether pages must wait for the end of that batch. Admitting their links singly would only delay it.
+    var holdsPages: Bool { isFull && intake != .nothing }
+
     var intake: Intake {
-        if isFull || count(.ample) + count(.overfull) == 0 { return .nothing }
+        if count(.ample) + count(.overfull) == 0 { return .nothing }
         return count(.short) + count(.ample) == 0 ? .all : .outOfScope
     }
 
@@ -68,7 +71,8 @@ struct SieveMachine: Sendable {
         guard !isAdmitting, let dueAt else { return false }
         let mayWait = intake == .all || intake == .outOfScope && !hasAcceptedLinks
         guard
-            !mayWait || now >= dueAt || links >= max(Self.batchLinks.lowerBound, queued / Self.queuedPerLink)
+            !mayWait || isFull || now >= dueAt
+                || links >= max(Self.batchLinks.lowerBound, queued / Self.queuedPerLink)
         else { return false }
         isAdmitting = true
         links = 0

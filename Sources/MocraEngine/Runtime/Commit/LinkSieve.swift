@@ -11,6 +11,7 @@ final class LinkSieve: Sendable {
         var rows: [WaitingLinks.Stored] = []
         /// The partitions that have not finished the current batch.
         var admitting: Int = 0
+        var heldPages: [CheckedContinuation<Void, Never>] = []
         /// The budget that a node's runs share for their seen sets, and its size in bytes.
         var shared: (share: MemoryBudget.Share, bytes: Int)?
     }
@@ -22,7 +23,8 @@ final class LinkSieve: Sendable {
     private let coordinator: RunCoordinator
     private let state: Mutex<State>
     private let bytesMax: Int
-    /// A copy that every page reads, without the lock.
+    /// Copies that every page reads, without the lock.
+    private let isHolding: Atomic<Bool> = Atomic(false)
     private let lastIntake: Atomic<UInt8> = Atomic(SieveMachine.Intake.nothing.rawValue)
 
     init(_ partitions: StorePartitions, _ coordinator: RunCoordinator) {
@@ -37,6 +39,11 @@ final class LinkSieve: Sendable {
 
     var intake: SieveMachine.Intake { .init(rawValue: lastIntake.load(ordering: .relaxed)) ?? .nothing }
     var isFull: Bool { state.withLock { $0.machine.isFull } }
+
+    var holdsPages: Bool { isHolding.load(ordering: .relaxed) }
+
+    /// Resumes a page once `holdsPages` is false.
+    func hold(_ page: CheckedContinuation<Void, Never>) { update { $0.heldPages.append(page) } }
 
     /// Takes rows that were just written. The caller has work outstanding.
     func add(_ rows: [WaitingLinks.Stored]) {
@@ -59,6 +66,7 @@ final class LinkSieve: Sendable {
 
     private func update(_ change: @Sendable (inout State) -> Void) {
         let queued = coordinator.load.outstanding
+        var released: [CheckedContinuation<Void, Never>] = []
         let (batch, hasEmptied) = state.withLock { state -> ([WaitingLinks.Stored]?, Bool) in
             let wasEmpty = state.machine.isEmpty
             change(&state)
@@ -67,7 +75,11 @@ final class LinkSieve: Sendable {
             {
                 state.machine.bytesMax = min(bytesMax, (kibibytes << 10) / Self.memoryParts)
             }
-            defer { lastIntake.store(state.machine.intake.rawValue, ordering: .relaxed) }
+            defer {
+                lastIntake.store(state.machine.intake.rawValue, ordering: .relaxed)
+                isHolding.store(state.machine.holdsPages, ordering: .relaxed)
+                if !state.machine.holdsPages { swap(&released, &state.heldPages) }
+            }
             if wasEmpty, !state.machine.isEmpty {
                 coordinator.addOutstanding(1)
                 coordinator.began()
@@ -78,6 +90,7 @@ final class LinkSieve: Sendable {
             state.admitting = partitions.all.count
             return (exchange(&state.rows, with: []), false)
         }
+        for page in released { page.resume() }
         if hasEmptied {
             coordinator.removeOutstanding(1)
             coordinator.ended()

@@ -41,6 +41,7 @@ final class PersistentCommitPath: CommitPath {
     // MARK: Pages
 
     func commit(_ page: Attempt, on lane: isolated CrawlLane) async -> Verdict? {
+        if durable.sieve.holdsPages { await waitForBatch(on: lane) }
         if backlog.isFull { await waitForBacklog(on: lane) }
         let (id, commit) = (page.id, prepare(page, on: lane))
         let urlCount = commit.found.count + commit.outside.reduce(0) { $0 + $1.count }
@@ -66,6 +67,13 @@ final class PersistentCommitPath: CommitPath {
         if page.entry.holdsSession { await awaitDeliveries(on: lane) }
         finish(page, consume commit, on: lane)
         return nil
+    }
+
+    @inline(never)
+    private func waitForBatch(on lane: isolated CrawlLane) async {
+        lane.admission.process.backlogWaits += 1
+        await withCheckedContinuation { durable.sieve.hold($0) }
+        lane.admission.process.backlogWaits -= 1
     }
 
     @inline(never)
