@@ -27,9 +27,9 @@ public struct NodeOutput: Sendable {
     package private(set) var warnings: [CrawlWarning] = []
     private(set) var isFinished = false
     private(set) var stopsRun = false
-    /// Set to drop the output and repeat the request alone, because the server keeps searches in the session
-    /// and a concurrent one may have replaced this one.
-    var repeatsAlone = false
+    /// Whether it continues a search that the session seems to hold, and that did not run alone. A concurrent
+    /// search may have replaced it.
+    var continuesSharedSearch = false
     /// The exception that cut this output short, if any.
     package var failure: CallbackFailure?
     /// False for a response that is no page of the crawl, so that nothing about it is worth a warning.
@@ -62,7 +62,7 @@ public struct NodeOutput: Sendable {
     var dispatchesAlone: NodeOutput {
         var output = NodeOutput()
         output.dispatches = dispatches
-        (output.isFinished, output.repeatsAlone) = (isFinished, repeatsAlone)
+        (output.isFinished, output.continuesSharedSearch) = (isFinished, continuesSharedSearch)
         return output
     }
 

@@ -8,6 +8,7 @@ enum ListURL {
     private static let positionNames: Set<String> = [
         "row", "rownum", "rowindex", "index", "idx", "pos", "position", "hit", "rec", "recnum", "nr", "n",
     ]
+    private static let termNames: Set<String> = ["q", "s", "query", "search", "term", "keyword", "keywords"]
     private static let resultWords: [String] = ["result", "search", "list", "export", "hits", "treffer"]
 
     /// Whether a parameter, as written, usually selects a page.
@@ -42,6 +43,13 @@ enum ListURL {
     static func namesResult(_ url: WebURL) -> Bool {
         let path = url.path.lowercased()
         return resultWords.contains(where: path.contains)
+    }
+
+    /// Whether a URL looks like a search, and has no page number that the next request could count up.
+    static func opensSearch(_ url: WebURL) -> Bool {
+        guard !parts(of: url).isNumbered else { return false }
+        return url.path.lowercased().contains("search")
+            || url.queryParameters.contains { termNames.contains($0.name.lowercased()) }
     }
 
     /// Whether `target` lacks a value of the query of `source` or, without a query, its last path segment.

@@ -135,6 +135,13 @@ extension CrawlWarning {
             remedy: "if each link changes that page, pass the links along an edge instead of following them")
     }
 
+    static func sharedSearch(_ url: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            "shared_search", at: url,
+            cause: "the next page omits this query, so it may show another search of the same session",
+            remedy: "repeat the query in that request, or give each search its own session or cookiejar")
+    }
+
     static func staleForm(_ url: WebURL) -> CrawlWarning {
         CrawlWarning(
             "form_rejected", at: url,

@@ -5,10 +5,12 @@ import MocraFastPath
 final class Forms: Feature {
     private let ownership: RequestOwnership
     private let flow: SearchFlow
+    private let modules: [CompiledModule]
 
     init?(_ context: RunContext) {
         guard !context.modules.allSatisfy(\.isSiteCrawl) else { return nil }
         ownership = context.urlRules.ownership
+        modules = context.modules
         flow = SearchFlow(context.modules, ownership)
     }
 
@@ -18,6 +20,9 @@ final class Forms: Feature {
         pipeline.redirect.append(stage)
         pipeline.output.append(flow)
         pipeline.verdict.append(stage)
+        let isolation = SearchIsolation(modules)
+        pipeline.document.append(isolation)
+        pipeline.verdict.append(isolation)
     }
 }
 
@@ -49,7 +54,7 @@ private final class FormStage: FetchStage, ResponseStage, VerdictStage {
                 attempt.gaps.add(.sharedRedirect(attempt.url))
             }
         case .search:
-            guard attempt.entry.holdsSession else { return .end(repeatAlone(attempt)) }
+            guard attempt.entry.holdsSession else { return .end(SearchIsolation.repeatAlone(attempt)) }
             page.request.session = attempt.page.request.session
             attempt.next?.request.work = ownership.opening(page, holdsSession: true)
         case .exclusive, .continuation: break
@@ -59,7 +64,6 @@ private final class FormStage: FetchStage, ResponseStage, VerdictStage {
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
         switch verdict {
-        case .commit where attempt.output.repeatsAlone: return repeatAlone(attempt)
         case .filter(let reason) where reason != .budget && attempt.rules?.reach.carriesWork != true:
             let request = attempt.entry.payload.request
             if request.has(.nextPage) {
@@ -70,11 +74,5 @@ private final class FormStage: FetchStage, ResponseStage, VerdictStage {
         default: break
         }
         return verdict
-    }
-
-    /// Fetches a search again while nothing else uses the session. Another search may have replaced it.
-    private func repeatAlone(_ attempt: Attempt) -> Verdict {
-        attempt.host.update { $0.session.keepsSearches = true }
-        return .repeatAtOnce
     }
 }

@@ -32,7 +32,7 @@ final class SearchFlow: OutputStage {
             output.requests.contains(where: { Self.dropsSearch($0, after: page, step: step) })
         {
             // Only a search that ran alone is still in the session.
-            output.repeatsAlone = !page.has(.uncached)
+            output.continuesSharedSearch = !page.has(.uncached)
             page.work = ownership.opening(
                 PendingRequest(request: page, moduleIndex: module, nodeIndex: node), holdsSession: true)
         }
