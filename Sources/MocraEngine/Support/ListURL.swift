@@ -58,9 +58,10 @@ enum ListURL {
         let terms = source.query == nil ? Array(source.path.split(separator: "/").suffix(1)) : values
         let text = "\(target.requestTarget)&\(String(decoding: body, as: UTF8.self))"
         let kept = Set(text.split { "/?&=".contains($0) }.map(\.formDecoded))
-        // A short value such as "1" may occur anywhere by chance.
+        // A short value such as "1" may occur anywhere by chance, and any value in the search's own path.
+        let rest = text.trimmingPrefix(source.query == nil ? "" : source.path)
         return terms.contains { term in
-            !term.isEmpty && !kept.contains(term.formDecoded) && !(term.count >= 3 && text.contains(term))
+            !term.isEmpty && !kept.contains(term.formDecoded) && !(term.count >= 3 && rest.contains(term))
         }
     }
 

@@ -34,7 +34,7 @@ extension CrawlWarning {
         "login_required", "malformed_xml", "needs_javascript", "pages_failed", "redirect_refused",
         "render_failed", "render_replaced", "render_skipped",
         "response_incomplete", "robots_unavailable", "seeds_unread", "selector_failed", "shared_redirect",
-        "sitemap_unreadable", trapCode, usageUnknownCode,
+        "shared_search", "sitemap_unreadable", trapCode, usageUnknownCode,
     ]
 
     /// Whether items may exist that the run has not seen.

@@ -3,7 +3,7 @@
 import threading
 
 import pytest
-from Python.support import crawl, page, site, write_spider
+from Python.support import crawl, page, site, wait_until, write_spider
 
 pytestmark = pytest.mark.python
 
@@ -24,10 +24,13 @@ LINK = "<a href='?page=2'>next</a>"
 
 def search(lab, name, link, terms=TERMS):
     held = {}
+    begun = set()
 
     def answer(request):
         held.update(request.query)
         term = request.query.get(name, held[name])
+        begun.add(term)
+        wait_until("all searches at once", lambda: len(begun) == len(terms))
         return page(f"<p>{term} {request.query.get('page', 1)}</p>{link}", **COOKIE)
 
     body = SPIDER.format(url=f"{site(lab, answer).url}/teas?{name}", terms=terms)
