@@ -249,6 +249,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             try plan.checkResumingList(earlier)
             plan = plan.merged(over: earlier)
             try spiderOptions.prepareResume(of: &plan, state: path)
+            try plan.resumeSpiderFeeds(of: earlier)
             Self.warnAboutDroppedUploads(of: earlier, in: plan, state: path)
             if let wider = plan.wider(than: earlier), !reporting.quiet {
                 let effect =

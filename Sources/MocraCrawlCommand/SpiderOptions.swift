@@ -87,6 +87,8 @@ struct CrawlSpiderOptions: ParsableArguments {
             items to its pipelines, continue without them, or stop (the default).
             """, valueName: "choice"))
     var spiderResume: String?
+    @Flag(help: "Write a Scrapy project's FEEDS as well as the outputs of -o, which otherwise replace them.")
+    var spiderFeeds: Bool = false
 
     private static let resumeSetting: String = "MOCRA_RESUME"
 
@@ -94,7 +96,9 @@ struct CrawlSpiderOptions: ParsableArguments {
         guard ["replay", "continue", "stop"].contains(spiderResume ?? "stop") else {
             throw ValidationError("--spider-resume: accepted: replay, continue or stop")
         }
-        guard common.spider != nil || spiderWorkers == nil else { throw SpiderOptions.missingSpider }
+        guard common.spider != nil || spiderWorkers == nil && !spiderFeeds else {
+            throw SpiderOptions.missingSpider
+        }
         guard (1...SpiderCommand.workersMax).contains(spiderWorkers ?? 1) else {
             throw ValidationError("--spider-workers: accepted: 1 to \(SpiderCommand.workersMax)")
         }
@@ -104,12 +108,16 @@ struct CrawlSpiderOptions: ParsableArguments {
     func apply(to plan: inout CrawlPlan) {
         var command = common.command
         command?.workers = spiderWorkers
-        command?.exportsFeeds = plan.leavesFeedsToSpider
+        command?.exportsFeeds = (plan.output == nil || spiderFeeds) && plan.leavesFeedsToSpider
+        command?.addsFeeds = spiderFeeds ? true : nil
         plan.spider = withResumeChoice(command)
     }
 
     /// Refuses a dangerous resume, before any of the spider's code has run.
     func prepareResume(of plan: inout CrawlPlan, state: String) throws {
+        guard !spiderFeeds || plan.spider?.addsFeeds == true else {
+            throw ExitError(ExitError.wrongUse, "--spider-feeds cannot be added to a crawl: use --fresh")
+        }
         plan.spider = withResumeChoice(plan.spider)
         guard let spider = plan.spider, spider.settings?[Self.resumeSetting] ?? "stop" == "stop",
             let refusal = SpiderFolder(state: state).refusal
@@ -153,7 +161,7 @@ extension CrawlPlan {
 
     /// Whether no option needs mocra to write the feeds. A worker cannot keep items in an encrypted state.
     fileprivate var leavesFeedsToSpider: Bool {
-        guard output == nil, fields == nil, rotate == nil, changes == nil else { return false }
+        guard fields == nil, rotate == nil, changes == nil else { return false }
         return !ConfigurationLayers(file: config).configuration.encryption.isEnabled
             && !(self.set ?? []).contains { $0.hasPrefix("encryption.") }
     }
@@ -218,11 +226,33 @@ extension CrawlPlan {
                 + looser.map { "\($0.0) \($0.2)" }.joined(separator: ", "))
     }
 
-    /// Makes the spider's feeds the outputs, unless `-o` names others.
+    /// Adds the spider's feeds to the outputs, or warns that `-o` replaces them.
     mutating func adoptSpiderFeeds() throws {
-        guard output == nil, let feeds = try loadedSpider()?.feeds, !feeds.isEmpty else { return }
-        (output, moreOutputs) = (feeds[0].path, feeds.count > 1 ? feeds.dropFirst().map(\.path) : nil)
+        // A worker that writes all feeds itself names /dev/null, to keep the items off standard output.
+        let feeds = (try loadedSpider()?.feeds ?? []).filter {
+            output == nil || $0.path != "/dev/null" && !hasOutput($0.path)
+        }
+        guard !feeds.isEmpty else { return }
+        guard output == nil || spider?.addsFeeds == true else {
+            let paths = feeds.map(\.path).joined(separator: ", ")
+            return Terminal.printError(
+                "mocra: warning: -o replaces the project's FEEDS: \(paths);"
+                    + " to write both, start the crawl with --spider-feeds")
+        }
+        namedOutputs += feeds.map(\.path)
         if feeds.contains(where: \.isArray) { outputArray = true }
+    }
+
+    /// Keeps the feeds of a crawl whose resume names outputs with `-o`.
+    mutating func resumeSpiderFeeds(of earlier: CrawlPlan) throws {
+        guard spider != nil, namedOutputs != earlier.namedOutputs else { return }
+        guard namedOutputs.allSatisfy(earlier.hasOutput) else { return try adoptSpiderFeeds() }
+        // A feed's name may have the time of the first start.
+        if spider?.addsFeeds == true { namedOutputs = earlier.namedOutputs }
+    }
+
+    private func hasOutput(_ path: String) -> Bool {
+        namedOutputs.contains { OutputFiles.resolved($0) ?? $0 == OutputFiles.resolved(path) ?? path }
     }
 
     /// The feeds that a new crawl appends to, as Scrapy does.

@@ -35,7 +35,7 @@ enum EngineMessage {
                 "feeds": .boolean(command.exportsFeeds == true),
                 "standalone": .boolean(run?.isStandalone ?? true),
                 "changes": .boolean(run?.tracksChanges ?? false), "directory": text(run?.directory),
-                "user_agent": text(run?.userAgent),
+                "user_agent": text(run?.userAgent), "opened_ms": run.map { MessagePackValue($0.openedAtMs) },
             ]))
     }
 

@@ -60,6 +60,7 @@ struct PageOutput {
         guard let request = try given.request(on: page.url) else {
             return output.warn(.invalidURL(given.url))
         }
+        if let warning = GivenCookies(of: request).warning { output.warn(warning) }
         // The frontier drops the repeats of other requests.
         if request.dontFilter {
             let identity = request.identity(namespace: 0)

@@ -25,8 +25,10 @@ package struct SpiderCommand: Sendable, Hashable, Codable {
     package var variables: [String] = []
     /// The following options are nil in the plans of older versions.
     package var getsAllVariables: Bool?
-    /// Whether the spider's feeds are the crawl's only outputs, so that the worker may write some itself.
+    /// Whether the spider's feeds are outputs of the crawl, and the worker may write some itself.
     package var exportsFeeds: Bool?
+    /// Whether the feeds are written beside the outputs that the command names.
+    package var addsFeeds: Bool?
     /// What a node's operator has decided. Nil for a command, whose spider may choose.
     var choosesProxies: Bool?
     /// `SCRAPY_SETTINGS_MODULE` as it was when the crawl began, since a resume needs the same project.
@@ -77,6 +79,7 @@ package struct SpiderCommand: Sendable, Hashable, Codable {
         command.variables += earlier.variables.filter { !variables.contains($0) }
         command.getsAllVariables = getsAllVariables ?? earlier.getsAllVariables
         command.exportsFeeds = earlier.exportsFeeds
+        command.addsFeeds = earlier.addsFeeds
         command.settingsModule = settingsModule ?? earlier.settingsModule
         return command
     }

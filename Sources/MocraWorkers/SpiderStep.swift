@@ -116,7 +116,7 @@ final class SpiderStep: ExternalNode {
         request.meta[MetaKey.statuses]?.contains("refresh") == true
     }
 
-    func cookies(of request: Request) -> [Cookie] { request.givenCookies }
+    func cookies(of request: Request) -> [Cookie] { GivenCookies(of: request).cookies }
 
     func preparesAttempts(of request: Request) -> Bool {
         preparesAllAttempts || request.meta[MetaKey.attempts] != nil
@@ -202,6 +202,7 @@ final class SpiderStep: ExternalNode {
                 keep(.invalidURL(given.url), for: run)
                 continue
             }
+            if let warning = GivenCookies(of: request).warning { keep(warning, for: run) }
             try await outlet.send(queued(request))
         }
         guard let failure = reply.failure else { return }

@@ -13,6 +13,8 @@ enum MetaKey {
     static let attempts: String = "attempts"
     /// As in a `Cookie` header.
     static let cookies: String = "cookies"
+    /// For each of those cookies, its domain followed by its path, separated by semicolons.
+    static let cookieScopes: String = ExternalAttempt.cookieScopesKey
     /// In a dead letter: digests of the output that the page has committed, separated by spaces.
     static let written: String = "written"
 }
@@ -59,6 +61,7 @@ extension WorkerRequest {
         meta[MetaKey.statuses] = statuses
         if preparesAttempts { meta[MetaKey.attempts] = "1" }
         if !cookies.isEmpty { meta[MetaKey.cookies] = try cookieLine(host: String(url.host)) }
+        if !cookieScopes.isEmpty { meta[MetaKey.cookieScopes] = try cookieScopeLine() }
         if !meta.isEmpty { request.meta = meta }
         return request
     }
@@ -74,6 +77,7 @@ extension WorkerRequest {
         for key in [MetaKey.callback, MetaKey.errback, MetaKey.context, MetaKey.statuses, MetaKey.cookies] {
             request.meta[key] = own.meta[key]
         }
+        request.meta[MetaKey.cookieScopes] = own.meta[MetaKey.cookieScopes]
         return request
     }
 
@@ -100,23 +104,19 @@ extension WorkerRequest {
         return cookies.map { "\($0.name)=\($0.value)" }.joined(separator: ";")
     }
 
+    private func cookieScopeLine() throws(WorkerError) -> String {
+        let isValid = cookieScopes.allSatisfy { scope in
+            (scope.name + scope.value).utf8.allSatisfy { $0 >= 0x20 && $0 != UInt8(ascii: ";") }
+        }
+        guard isValid, cookieScopes.count == cookies.count else { throw invalid("cookie domain or path") }
+        return cookieScopes.map {
+            $0.name.replacing("/", with: "%2F") + ($0.value.hasPrefix("/") ? $0.value : "/")
+        }
+        .joined(separator: ";")
+    }
+
     private func invalid(_ field: String) -> WorkerError {
         WorkerError("the request for \(Redaction.text(String(url.prefix(200)))) has an invalid \(field)")
-    }
-}
-
-extension Request {
-    /// The cookies that `WorkerRequest.request` has stored.
-    var givenCookies: [Cookie] {
-        guard let line = meta[MetaKey.cookies] else { return [] }
-        let cookies = line.split(separator: ";").map { pair in
-            let name = pair.prefix { $0 != "=" }
-            return Cookie(
-                String(name), String(pair.dropFirst(name.count + 1)), domain: String(url.host),
-                isSecure: url.isSecure)
-        }
-        // A dead letter can be edited before it is imported.
-        return cookies.filter { $0.fault == nil }
     }
 }
 

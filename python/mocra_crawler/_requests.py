@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import json
 from collections.abc import Callable, Iterator, Mapping
-from types import MethodType
+from types import MethodType, ModuleType
 from typing import Any
 
 from ._context import ContextCodec
@@ -13,7 +13,7 @@ from ._frames import Message
 from ._settings import StatusRules
 from ._sharing import SharingWatch
 from .errors import CrawlWarning
-from .request import Callback, Request, cookie_pairs
+from .request import Callback, Request, cookie_pairs, cookie_scopes
 
 # Keys of Scrapy and its plugins that have no effect, with what to use instead.
 _IGNORED = {
@@ -25,6 +25,7 @@ _IGNORED = {
     "playwright": "use --render always",
     "splash": "use --render always",
 }
+_HELPER_DEPTH_MAX = 5
 
 
 def paired(texts: list[str]) -> list[tuple[str, str]]:
@@ -62,6 +63,8 @@ class BaseCodec:
             fields["method"] = request.method
         if request.cookies:
             fields["cookies"] = [_text(part) for cookie in cookie_pairs(request.cookies) for part in cookie]
+            if scopes := cookie_scopes(request.cookies):
+                fields["cookie_scopes"] = list(map(_text, scopes))
         if request.body:
             fields["body"] = request.body
         if request.priority:
@@ -117,14 +120,14 @@ class BaseCodec:
         function = getattr(callback, "__func__", None) if is_bound else callback
         if function not in self._names:
             # A decorator may have changed the function's own name.
-            for name, value in self._members():
+            for name, value in _members(self._spider):
                 is_match = value is function if is_bound else getattr(value, "__wrapped__", None) is function
                 if is_match and self._find(name) == callback:
                     self._names.setdefault(function, name)
         if function in self._names and (is_bound or self._find(self._names[function]) is callback):
             return self._names[function]
         if isinstance(callback, MethodType):
-            for name, value in (*vars(self._spider).items(), *self._members()):
+            for name, value in _helpers(self._spider):
                 if (
                     value is callback.__self__
                     and self._find(path := f"{name}.{callback.__name__}") == callback
@@ -135,15 +138,12 @@ class BaseCodec:
             " cannot be stored: use a method, and pass its data in cb_kwargs"
         )
 
-    def _members(self) -> Iterator[tuple[str, Any]]:
-        return (member for kind in type(self._spider).__mro__ for member in vars(kind).items())
-
     def _find(self, name: str) -> Callback | None:
-        attribute, _, member = name.partition(".")
-        if member:
+        if "." in name:
             # A method of a helper object that the spider holds.
-            is_public = not (attribute.startswith("__") or member.startswith("__") or attribute == "crawler")
-            found = getattr(getattr(self._spider, attribute, None), member, None) if is_public else None
+            found = self._spider
+            for part in name.split(".", _HELPER_DEPTH_MAX):
+                found = getattr(found, part, None) if _may_follow(found, part) else None
             return found if isinstance(found, MethodType) else None
         method = None if name.startswith("__") else getattr(self._spider, name, None)
         if isinstance(method, MethodType) and method.__self__ is self._spider:
@@ -187,6 +187,30 @@ class RequestCodec(BaseCodec):
         )
         request.cb_kwargs, request.meta, _ = self._decode(fields)
         return request
+
+
+def _members(owner: object) -> Iterator[tuple[str, Any]]:
+    return (member for kind in type(owner).__mro__ for member in vars(kind).items())
+
+
+def _may_follow(owner: object, attribute: str) -> bool:
+    """A stored name must not reach the crawler, or whatever a module has imported."""
+    return not (attribute.startswith("__") or attribute == "crawler" or isinstance(owner, ModuleType))
+
+
+def _helpers(spider: object) -> Iterator[tuple[str, object]]:
+    """The objects that the spider holds, directly or through others, with their paths. Nearest come first."""
+    pending = [("", spider)]
+    seen = {id(spider)}
+    for prefix, owner in pending:
+        for name, value in (*getattr(owner, "__dict__", {}).items(), *_members(owner)):
+            if not (isinstance(name, str) and _may_follow(owner, name)) or inspect.isroutine(value):
+                continue
+            yield prefix + name, value
+            is_new = type(value).__dictoffset__ != 0 and id(value) not in seen
+            if is_new and prefix.count(".") + 1 < _HELPER_DEPTH_MAX:
+                seen.add(id(value))
+                pending.append((f"{prefix}{name}.", value))
 
 
 def _text(value: object) -> str:

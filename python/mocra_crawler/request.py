@@ -12,7 +12,7 @@ from urllib.parse import quote, urljoin
 from .headers import Headers, HeadersLike
 
 Callback = Callable[..., Any]
-# Values by name, or dicts with a "name" and a "value".
+# Values by name, or dicts with a "name", a "value" and perhaps a "domain" and a "path".
 Cookies = Mapping[str, object] | Sequence[Mapping[str, Any]]
 
 _NOT_ASCII = re.compile(r"[^\x00-\x7f]+")
@@ -27,6 +27,14 @@ def cookie_pairs(cookies: Cookies) -> list[tuple[str, object]]:
         raise TypeError(
             "a request's cookies must be a dict, or a list of dicts with name and value"
         ) from None
+
+
+def cookie_scopes(cookies: Cookies) -> list[object]:
+    """The domain and the path of each cookie in turn. Empty if no cookie has either."""
+    if isinstance(cookies, Mapping):
+        return []
+    scopes = [cookie.get(key) or "" for cookie in cookies for key in ("domain", "path")]
+    return scopes if any(scopes) else []
 
 
 def with_encoded_query(link: str, encoding: str) -> str:
@@ -79,7 +87,9 @@ class Request:
         self.method = method.upper()
         self.headers = Headers(headers)
         self.body = body.encode(encoding) if isinstance(body, str) else body or b""
-        self.cookies = dict(cookie_pairs(cookies)) if cookies else {}
+        self.cookies: Any = dict(cookie_pairs(cookies)) if cookies else {}
+        if cookies and cookie_scopes(cookies):
+            self.cookies = list(cookies)
         self.meta = dict(meta) if meta else {}
         self.cb_kwargs = dict(cb_kwargs) if cb_kwargs else {}
         self.encoding, self.priority, self.dont_filter, self.render = encoding, priority, dont_filter, render

@@ -96,6 +96,28 @@ def test_a_risk_names_its_line_and_allows_only_a_safe_replay(
     assert risk.is_replayable == is_replayable
 
 
+class Collector:
+    def __init__(self, crawler):
+        crawler.signals.connect(self.take, scrapy.signals.item_scraped)
+        crawler.signals.connect(receiver=self.finish, signal=scrapy.signals.spider_closed)
+
+    def take(self, item):
+        self.rows.append(item)
+
+    def finish(self):
+        self.path.write_text(str(self.rows))
+
+
+class Tidier(Collector):
+    def finish(self):
+        self.db.execute("drop table scratch")
+
+
+@pytest.mark.parametrize(("kind", "expected"), [(Collector, ["collects"]), (Tidier, [])])
+def test_a_receiver_of_any_name_belongs_to_the_phase_of_its_signal(kind, expected):
+    assert [risk.cause.split()[0] for risk in risks_of(kind)] == expected
+
+
 def risks_in(tmp_path, opening, working, closing):
     working = working.replace("\n", "\n        ")
     path = tmp_path / "subject.py"

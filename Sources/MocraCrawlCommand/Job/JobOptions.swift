@@ -34,6 +34,7 @@ extension JobOption {
         JobOption("python", .replaces, notOnNode: code) { $0.spiderOptions.common.python != nil },
         JobOption("spider-workers", .replaces, notOnNode: code) { $0.spiderOptions.spiderWorkers != nil },
         JobOption("spider-resume", .replaces, notOnNode: code) { $0.spiderOptions.spiderResume != nil },
+        JobOption("spider-feeds", .replaces, notOnNode: code) { $0.spiderOptions.spiderFeeds },
     ]
 
     private static let scope: [JobOption] = [

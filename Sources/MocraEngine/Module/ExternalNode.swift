@@ -44,6 +44,8 @@ package enum ExternalAttempt: Sendable {
     /// The keys of `meta` that tell the step about an attempt: its retries so far, and the cookies it sent.
     package static let retriesKey: String = "retries"
     package static let sentCookiesKey: String = "sent_cookies"
+    /// Where the cookies that a step has given a request apply.
+    package static let cookieScopesKey: String = "cookie_scopes"
     /// Its value is the same when a page is repeated after a crash.
     package static let pageKey: String = "page"
 }
@@ -81,6 +83,8 @@ package struct ExternalRun: Sendable {
 
     package let id: RunIdentifier
     package let isResumed: Bool
+    /// When this process opened the run, in Unix time.
+    package let openedAtMs: Int = Int(WallClockInstant.now().milliseconds)
     /// The limit for one call, without the time that it waits for its turn.
     package let timeoutMs: Int
     /// Whether the module tracks changes. A page then commits all of its output or none, because a missing

@@ -161,6 +161,8 @@ struct WorkerRequest: Sendable, Equatable {
     var method: String?
     var headers: [NamedText]
     var cookies: [NamedText]
+    /// The domain and the path of each cookie, either of which may be empty. Empty if no cookie has any.
+    var cookieScopes: [NamedText]
     var body: [UInt8]?
     var callback: String?
     var errback: String?
@@ -187,6 +189,7 @@ struct WorkerRequest: Sendable, Equatable {
         method = try fields.text("method")
         headers = try fields.namedTexts("headers")
         cookies = try fields.namedTexts("cookies")
+        cookieScopes = try fields.namedTexts("cookie_scopes")
         body = try fields.bytes("body")
         callback = try fields.text("callback")
         errback = try fields.text("errback")

@@ -197,20 +197,84 @@ SETTINGS = dict(DOWNLOADER_MIDDLEWARES={Rotate: 610})
 start_urls = [f"{SITE}/{n}" for n in range(12)]
 """,
 )
+SCENARIOS["a_start_url_with_a_query_and_nested_helpers"] = (
+    2,
+    """
+class Inner:
+    def parse(self, response):
+        yield {"text": response.text}
+class Outer:
+    def __init__(self):
+        self.again = self
+        self.inner = Inner()
+---
+helper = Outer()
+start_urls = [SITE + "/teas?sort=name"]
+def parse(self, response):
+    yield {"text": response.text}
+    yield response.follow("?page=2", self.helper.inner.parse)
+""",
+)
 FIRST, *OTHERS = SCENARIOS
+COUNT_CALLS = """
+class Calls:
+    @classmethod
+    def from_crawler(cls, crawler):
+        calls = cls()
+        for signal in (signals.item_scraped, signals.item_dropped):
+            crawler.signals.connect(calls.count, signal)
+        return calls
+    def count(self, response, kind="pipelines"):
+        with open("calls.txt", "a") as file:
+            print(kind, response.url.split("/", 3)[3], file=file)
+    def process_spider_input(self, response, spider=None):
+        self.count(response, "callback")
+SETTINGS["SPIDER_MIDDLEWARES"] = {Calls: 999}
+---
+"""
+
+
+def take_calls(lab):
+    path = lab.directory / "calls.txt"
+    calls = sorted(path.read_text().splitlines())
+    path.unlink()
+    return calls
 
 
 @pytest.mark.parametrize("name", [FIRST, *(pytest.param(one, marks=pytest.mark.slow) for one in OTHERS)])
 def test_both_engines_give_the_same_items(lab, name):
     count, source = SCENARIOS[name]
     server = shop(lab)
-    write(lab, server.url, source)
+    write(lab, server.url, source.replace("---\n", COUNT_CALLS))
     theirs = under_scrapy(lab, "-o", "-:jsonl")
+    their_calls = take_calls(lab)
     server.seen.clear()
     shutil.rmtree(lab.directory / "store", ignore_errors=True)
     done = under_mocra(lab)
     assert unordered(done.items) == unordered(theirs), (done.items, theirs, done.log)
     assert len(theirs) == count
+    assert take_calls(lab) == their_calls
+
+
+def test_a_cookie_has_its_own_domain_unless_that_is_foreign_or_public(lab):
+    source = """---
+async def start(self):
+    scopes = dict(own=".Shop.test", public=".test", foreign="other.test", part="op.test", none=None)
+    cookies = [dict(name=name, value=1, domain=domain) for name, domain in scopes.items()]
+    cookies.append(dict(name="path", value=1, domain="shop.test", path="/elsewhere"))
+    yield Request(SITE + "/header/Cookie", cookies=cookies)
+def parse(self, response):
+    yield {response.url[7:10]: sorted(response.text.replace("=1", "").split("; "))}
+    for host in ("api.shop", "other"):
+        yield Request(response.url.replace("www.shop", host))
+"""
+    port = shop(lab).url.rpartition(":")[2]
+    write(lab, f"http://www.shop.test:{port}", source)
+    hosts = [f"--resolve={host}.test:*:127.0.0.1" for host in ("www.shop", "api.shop", "other")]
+    done = under_mocra(lab, *hosts)
+    expected = [{"www": ["foreign", "none", "own", "part", "public"]}, {"api": ["own"]}, {"oth": ["None"]}]
+    assert unordered(done.items) == unordered(expected)
+    assert done.warnings == ["spider_cookie_domain"]
 
 
 @pytest.mark.parametrize("path", ["/to/once/403", pytest.param("/status/403", marks=pytest.mark.slow)])

@@ -218,3 +218,41 @@ def parse(self, response):
     resume(lab, code=-9)
     assert not resume(lab).output
     assert take() == theirs and len(theirs) == 5
+
+
+REPORT = """
+class Report:
+    @classmethod
+    def from_crawler(cls, crawler):
+        report = cls()
+        crawler.signals.connect(report.begin, signals.spider_opened)
+        return report
+    def begin(self, spider):
+        with open("report.txt", "w") as file:
+            print(spider.crawler.stats.get_value("start_time"), file=file)
+FEEDS = {"%(time)s.csv": {"format": "csv"}, "%(time)s.jl": {"format": "jsonlines"}}
+SETTINGS = dict(EXTENSIONS={Report: 1}, FEEDS=FEEDS)
+"""
+
+
+def test_a_resume_keeps_the_start_time_the_added_feeds_and_the_file_of_an_extension(lab):
+    begin(lab, REPORT, "--spider-feeds", "--max-pages", 4, code=4)
+    resume(lab, "-o", "items.jsonl")
+    assert (lab.directory / "report.txt").read_text() == (lab.directory / "report.txt.1").read_text()
+    for pattern, lines in (("*.csv", 11), ("*.jl", 10), ("items.jsonl", 10)):
+        assert [path.read_text().count("\n") for path in lab.directory.glob(pattern)] == [lines]
+
+
+@pytest.mark.slow
+def test_a_named_output_replaces_the_feeds_with_a_warning(lab):
+    (line,) = (line for line in begin(lab, REPORT, code=0).log.splitlines() if "--spider-feeds" in line)
+    assert ".csv" in line and ".jl" in line
+    assert not [*lab.directory.glob("*.csv"), *lab.directory.glob("*.jl")]
+
+
+@pytest.mark.slow
+def test_each_pass_of_a_recrawl_has_its_own_start_time(lab):
+    begin(lab, REPORT, "--changes", code=0)
+    first = (lab.directory / "report.txt").read_text()
+    under_mocra(lab, "-o", "items.jsonl", "--changes")
+    assert (lab.directory / "report.txt").read_text() > first

@@ -119,7 +119,8 @@ def both_engines(lab, server, name):
         )
         server.seen.clear()
         items = ordered(parsed(take(lab, f"{name}.jsonl")))
-        return items, requests, sorted(take(lab, "archive.txt").splitlines()), take(lab, "report.txt")
+        calls = [sorted(take(lab, file).splitlines()) for file in ("calls.txt", "archive.txt")]
+        return items, requests, *calls, take(lab, "report.txt")
 
     command = [lab.options.python, "-m", "scrapy", "crawl", name, "-a", f"site={server.url}"]
     subprocess.run(command, cwd=lab.directory, env=environment(), capture_output=True, check=True)

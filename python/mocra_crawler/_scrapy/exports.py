@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
+from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
 
 from scrapy.exceptions import NotConfigured
 from scrapy.extensions.feedexport import FeedExporter, FileFeedStorage
+from scrapy.utils.misc import load_object
 
 from .._tracebacks import explain
 from ..errors import SpiderError
@@ -21,7 +23,8 @@ class Exports(FeedExporter):
 
     _journal: Journal | None = None
 
-    def __init__(self, crawler: Any, uris: list[Any]) -> None:
+    def __init__(self, crawler: Any, uris: list[Any], start_time: datetime) -> None:
+        self._start_time = start_time
         try:
             super().__init__(crawler)
         except NotConfigured:
@@ -77,6 +80,15 @@ class Exports(FeedExporter):
         failures = ("feedexport/failed_count", "feedexport/conflicts")
         if any(str(name).startswith(failures) for name in crawler.stats.get_stats()):
             raise SpiderError("a feed could not be stored: see the log")
+
+    def _get_uri_params(self, spider: Any, uri_params_function: Any, slot: Any = None) -> dict[str, Any]:
+        """Names the files after the crawl's start, so that a later export replaces them."""
+        values = super()._get_uri_params(spider, None, slot)
+        batch_time = self._start_time + timedelta(microseconds=values["batch_id"])
+        values["time"] = self._start_time.isoformat(timespec="seconds").replace(":", "-")
+        values["batch_time"] = batch_time.isoformat().replace(":", "-")
+        changed = load_object(uri_params_function)(values, spider) if uri_params_function else None
+        return values if changed is None else changed
 
     def _get_storage(self, uri: str, feed_options: dict[str, Any]) -> Any:
         storage = super()._get_storage(uri, feed_options)

@@ -18,6 +18,7 @@ from .components import path_of
 # mocra chooses a file's format by its name. Any other suffix gives JSON Lines.
 _SUFFIXES = {".csv": "csv", ".json": "json", ".parquet": None, ".sqlite": None, ".warc": None, ".gz": None}
 _REMOTE = r"(?!file:)\w+://"
+_REMEDY = "name an output with -o, or add --spider-feeds if -o has replaced it"
 _LINES = ("jsonlines", "jsonl", "jl")
 # The options of a feed that are applied, or that `_spelling` checks.
 _OPTIONS = {"format", "mode", "overwrite", "encoding", "indent", "store_empty"}
@@ -68,13 +69,9 @@ def feeds_of(spider: Spider, settings: BaseSettings, exported: list[Any]) -> tup
         is_lines = kind in _LINES and written in ("jsonlines", "json")
         is_own = not path_of(settings.getwithbase("FEED_EXPORTERS").get(kind, "")).startswith("scrapy.")
         if re.match(_REMOTE, name):
-            warnings.append(
-                f"FEEDS: mocra does not write to {name.partition(':')[0]}: name the output with -o"
-            )
+            warnings.append(f"FEEDS: mocra does not write to {name.partition(':')[0]}: {_REMEDY}")
         elif is_own or not (is_lines or kind == written):
-            warnings.append(
-                f"FEEDS: mocra does not write {name} in the format {kind}: name an output with -o"
-            )
+            warnings.append(f"FEEDS: mocra does not write {name} in the format {kind}: {_REMEDY}")
         else:
             appends = _mode(options, settings) != "overwrite" and not is_output
             feeds.append({"path": path, "append": appends, "array": kind == "json"})

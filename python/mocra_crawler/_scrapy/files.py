@@ -1,4 +1,4 @@
-"""Protects the files that a pipeline writes from a kill or a restart of its worker."""
+"""Protects the files that a component writes from a kill or a restart of its worker."""
 
 from __future__ import annotations
 
@@ -60,10 +60,10 @@ class OpenFiles:
             self._files[id(file)] = file
         return file
 
-    def flush(self, pipelines: list[Any]) -> None:
+    def flush(self, components: list[Any]) -> None:
         """Flushes every file, and then raises the first error."""
         # Attributes come first: they may wrap a file in another buffer, as gzip does.
-        owners = (owner for one in pipelines for owner in (one, type(one)))
+        owners = (owner for one in components for owner in (one, type(one)))
         values = [value for owner in owners for value in list(getattr(owner, "__dict__", {}).values())]
         errors = []
         for file in values + [reference() for reference in self._files.valuerefs()]:

@@ -41,7 +41,7 @@ class ResumeGuard:
         self.stateful = [
             name_of(one)
             for one in (type(spider), *own)
-            if is_stateful(one) or one in classes["ITEM_PIPELINES"]
+            if is_stateful(one, one is type(spider)) or one in classes["ITEM_PIPELINES"]
         ]
         self._risks: list[Risk] = []
         # A shard or a stream opens its spider on any node at any time.

@@ -10,7 +10,7 @@ from types import FunctionType
 from typing import Any
 
 from .components import name_of
-from .source import Code, callee, methods_of, nodes_of, own, variable, variables
+from .source import Code, callee, methods_of, nodes_of, own, receivers_of, variable, variables
 
 _CREATING = ("__init__", "from_crawler", "from_settings")
 _OPENING = (*_CREATING, "open_spider", "spider_opened", "engine_started")
@@ -45,9 +45,17 @@ class Risk:
     needs_kill: bool = False
 
 
-def is_stateful(kind: Any) -> bool:
-    """Whether the project's own class has code that runs when the spider opens or closes."""
-    return bool(methods_of(kind).keys() & {*_OPENING, *_CLOSING} - {*_CREATING})
+def is_stateful(kind: Any, is_spider: bool) -> bool:
+    """Whether the class has code for the spider's opening or closing, or is a component that opens files."""
+    methods = methods_of(kind)
+    if methods.keys() & {*_phase(kind, _OPENING + _CLOSING)} - {*_CREATING}:
+        return True
+    return not is_spider and bool(Code(kind, methods).calls(f"open|{_OVERWRITING.pattern}"))
+
+
+def _phase(kind: Any, names: tuple[str, ...]) -> tuple[str, ...]:
+    """`names`, and the methods of any name that receive those signals."""
+    return (*names, *(name for name, signal in receivers_of(kind) if signal in names and name not in names))
 
 
 def risks_of(kind: Any, is_spider: bool = False) -> Iterator[Risk]:
@@ -55,7 +63,8 @@ def risks_of(kind: Any, is_spider: bool = False) -> Iterator[Risk]:
     if risk := component.at_opening() or component.replaced() or component.uncommitted() or component.held():
         yield risk
     if is_spider:
-        names = [name for name in methods_of(kind) if name not in (*_OPENING, "start", "start_requests")]
+        starting = (*_phase(kind, _OPENING), "start", "start_requests")
+        names = [name for name in methods_of(kind) if name not in starting]
         for attribute, node in sorted(_counters([methods_of(kind)[name] for name in names]).items()):
             cause = f"builds requests from self.{attribute}, which would start again"
             yield Risk(name_of(kind), f"{cause} ({Code(kind, names).place(node)})")
@@ -71,9 +80,11 @@ class _Component:
         self._is_pipeline = not is_spider and "process_item" in methods
         self._all = Code(kind, methods)
         # A constructor may name the other methods, to connect them to signals.
-        self._opening = Code(kind, _OPENING, skipped=(*_CLOSING, "item_scraped", "parse"))
-        self._closing = Code(kind, _CLOSING)
-        others = [n for n, one in methods.items() if one not in self._closing.functions and n not in _OPENING]
+        self._later = (*_CLOSING, "item_scraped", "parse", *(name for name, _ in receivers_of(kind)))
+        opening = _phase(kind, _OPENING)
+        self._opening = Code(kind, opening, skipped=self._later)
+        self._closing = Code(kind, _phase(kind, _CLOSING))
+        others = [n for n, one in methods.items() if one not in self._closing.functions and n not in opening]
         self._entries = ["process_item"] if self._is_pipeline else others
         self._working = Code(kind, self._entries)
         used = _used(self._closing)
@@ -84,7 +95,7 @@ class _Component:
         if found := _erasures(self._opening) or [path for path in removals if self._is_store(path)]:
             return self._risk("erases its store when it opens", found[0])
         if self._is_spider:
-            creating = Code(self._kind, _CREATING, skipped=("spider_opened", "parse", *_CLOSING))
+            creating = Code(self._kind, _CREATING, skipped=("spider_opened", *self._later))
             if found := _overwrites(creating):
                 return self._risk("overwrites a file when it is created", found[0])
         if removals:

@@ -42,6 +42,7 @@ from .project import project_settings
 from .resume import SETTING, ResumeGuard, resume_choice
 from .scraper import Scraper
 from .settings import SCRAPY_KEYS, ignored_settings, own_settings
+from .start_time import StartTime
 
 _ITEM_AT_START = "start yielded an item, but mocra stores items only with a page: yield it from a callback"
 # Scrapy reads up to 1 GiB, but dozens of responses may wait for a worker.
@@ -96,6 +97,7 @@ class ScrapyRunner:
         self._engine = Engine(self._spider, output)
         self._has_idled = False
         self._files = OpenFiles()
+        self._start_time = StartTime(hello)
         if hello.get("run") or hello.get("trial"):
             self._guard = ResumeGuard(self._spider, self._classes, hello, bool(self._exported))
             # Since Scrapy 2.20, `await request` finds its engine through this variable.
@@ -109,7 +111,7 @@ class ScrapyRunner:
         """Raises if Scrapy rejects the feeds."""
         from .exports import Exports
 
-        return Exports(self._crawler, self._exported)
+        return Exports(self._crawler, self._exported, self._start_time.value)
 
     def _default_headers(self) -> dict[Any, Any]:
         return dict(self._crawler.settings.getdict("DEFAULT_REQUEST_HEADERS"))
@@ -166,7 +168,8 @@ class ScrapyRunner:
     def _create_components(self) -> None:
         crawler = self._crawler
         spider = self._spider
-        created = {name: components.create(classes, crawler) for name, classes in self._classes.items()}
+        listed = self._classes | {"EXTENSIONS": self._start_time.among(self._classes["EXTENSIONS"])}
+        created = {name: components.create(classes, crawler) for name, classes in listed.items()}
         crawler.extensions = SimpleNamespace(middlewares=created["EXTENSIONS"])
         middleware = with_implied_headers(
             created["DOWNLOADER_MIDDLEWARES"], self._default_headers(), self._hello.get("user_agent")
@@ -174,6 +177,7 @@ class ScrapyRunner:
         created["DOWNLOADER_MIDDLEWARES"] = middleware
         # Signals hold their receivers only weakly.
         self._components = created
+        self._own_components = [one for one in sum(created.values(), []) if not components.is_built_in(one)]
         self._pipelines = Pipelines(created["ITEM_PIPELINES"], spider, self._output, self._guard.journal)
         # The calls of a worker that has died also go to those that are still running.
         self._pipelines.may_repeat = self._guard.is_restart or self._hello["workers"] > 1
@@ -290,7 +294,7 @@ class ScrapyRunner:
 
     def finish_call(self) -> None:
         try:
-            self._files.flush(self._components["ITEM_PIPELINES"])
+            self._files.flush(self._own_components)
         except Exception as error:
             self._output.fail(error)
         self._codec.finish_call(self._output.has_items)
@@ -305,9 +309,11 @@ class ScrapyRunner:
                 self._output, 0 if self._hello["node"] and reason == "shutdown" else self._close_seconds
             ):
                 self._loop.run_until_complete(self._close(reason))
-            self._files.flush(self._components["ITEM_PIPELINES"])
+            self._files.flush(self._own_components)
             if self._output.failure is None:
                 self._guard.closed()
+            if reason == "finished":
+                self._start_time.finish()
         finally:
             if isinstance(_reactor(), AsyncioSelectorReactor):
                 # Twisted's threads would keep the process alive. The reactor stops the loop after them.

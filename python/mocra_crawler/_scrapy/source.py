@@ -42,6 +42,20 @@ def methods_of(kind: Any) -> dict[str, FunctionType]:
     return {name: inspect.unwrap(one) for name, one in plain.items() if isinstance(one, FunctionType)}
 
 
+def receivers_of(kind: Any) -> list[tuple[str, str]]:
+    """The name of each method that the class connects to a signal, with the signal's name."""
+    found = []
+    methods = methods_of(kind)
+    for node in (node for method in methods.values() for node in nodes_of(method)):
+        if isinstance(node, ast.Call) and callee(node) == "connect":
+            given = dict(zip(("receiver", "signal"), node.args, strict=False))
+            given |= {one.arg: one.value for one in node.keywords if one.arg}
+            names = {key: ast.unparse(value).rpartition(".")[2] for key, value in given.items()}
+            if names.get("receiver") in methods and "signal" in names:
+                found.append((names["receiver"], names["signal"]))
+    return found
+
+
 def own(node: ast.AST) -> str | None:
     """The attribute of `self` with which an expression starts."""
     while isinstance(node, ast.Attribute | ast.Subscript):

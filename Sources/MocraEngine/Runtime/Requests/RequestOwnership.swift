@@ -34,7 +34,10 @@ final class RequestOwnership: Sendable {
         let isShared = request.work == RequestWork()
         request.work = isEnabled && hasSession[module] ? RequestWork(.search) : nil
         guard isEnabled, !isShared, !request.isPlain else { return }
-        let meta = request.meta.filter { $0.key != Redirects.boundBodyKey }
+        // Earlier versions stored no cookie scopes, and their seeds must keep their identity.
+        let meta = request.meta.filter {
+            $0.key != Redirects.boundBodyKey && $0.key != ExternalAttempt.cookieScopesKey
+        }
         let details =
             meta.map { "\($0)\0\($1)" }.sorted() + request.headers.map { "\($0.name)\0\($0.value)" }
             + (request.session.map { [$0] } ?? [])

@@ -20,6 +20,8 @@ class RetryBusy:
 
 class Source:
     async def process_spider_output(self, response, result, spider=None):
+        with open("calls.txt", "a") as file:
+            print(response.url, file=file)
         async for value in result:
             if not isinstance(value, Request):
                 value["source"] = response.url.split("/", 3)[3]
