@@ -121,11 +121,11 @@ uint32_t page_vary(const page *original, uint32_t seed, uint8_t *rows, uint32_t 
 }
 
 // Writes the text that the blocks' probabilities lead to, up to `capacity` bytes.
-size_t page_text(const page *page, float *probabilities, uint8_t *out, size_t capacity) {
+size_t page_text(const page *page, float *probabilities, bool is_precise, uint8_t *out, size_t capacity) {
     uint8_t *keep = calloc(page->tree.count, 1);
     mocra_content_options options = {.format = MOCRA_CONTENT_TEXT, .keep = keep};
     mocra_content_output text;
-    require(keep != NULL && mocra_select_choose(&page->layout, probabilities, keep) >= 0 &&
+    require(keep != NULL && mocra_select_choose(&page->layout, probabilities, is_precise, keep) >= 0 &&
             mocra_content_write(&page->tree, &options, &text) == 0);
     size_t length = text.length < capacity ? text.length : capacity;
     if (length > 0) memcpy(out, text.data, length);

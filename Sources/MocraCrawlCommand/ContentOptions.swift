@@ -13,6 +13,8 @@ package struct ContentOptions: ParsableArguments {
     var content: String?
     @Flag(help: "Keep navigation, footers and the like in the content.")
     var wholePage = false
+    @Flag(help: "Favour precision: leave doubtful text out of the content, at the risk of losing some.")
+    var precise: Bool = false
     @Flag(help: "Write no item for a page whose content an earlier page had.")
     var dropDuplicates = false
     @Option(
@@ -39,7 +41,7 @@ package struct ContentOptions: ParsableArguments {
     private var plan: ContentPlan? {
         let plan = ContentPlan(
             format: content ?? markdownDir.map { _ in ContentFormat.markdown.description },
-            isWholePage: wholePage,
+            isWholePage: wholePage, isPrecise: precise ? true : nil,
             dropsDuplicates: dropDuplicates,
             markdownDirectory: markdownDir.map { URL(fileURLWithPath: $0).path })
         return plan == ContentPlan() ? nil : plan
@@ -50,6 +52,8 @@ package struct ContentOptions: ParsableArguments {
 package struct ContentPlan: Codable, Equatable {
     var format: String?
     var isWholePage = false
+    /// Nil if it is off, as in the plans of older versions.
+    var isPrecise: Bool?
     var dropsDuplicates = false
     var markdownDirectory: String?
 
@@ -61,17 +65,26 @@ package struct ContentPlan: Codable, Equatable {
     /// - Parameter index: Detects duplicate content. Nil if the result is only inspected.
     func content(index: SiteIndex?) throws -> SiteContent {
         guard let format else {
-            throw ExitError(
-                ExitError.wrongUse, "\(isWholePage ? "--whole-page" : "--drop-duplicates") requires --content"
-            )
+            let flag = isWholePage ? "--whole-page" : isPrecise == true ? "--precise" : "--drop-duplicates"
+            throw ExitError(ExitError.wrongUse, "\(flag) requires --content")
         }
         var content = SiteContent(format: try ContentFormat(option: format))
         guard markdownDirectory == nil || content.format == .markdown else {
             throw ExitError(ExitError.wrongUse, "--markdown-dir cannot be combined with --content \(format)")
         }
-        (content.isWholePage, content.markdownDirectory) = (isWholePage, markdownDirectory)
+        content.extent = try ContentExtent(wholePageFlag: isWholePage, preciseFlag: isPrecise == true)
+        content.markdownDirectory = markdownDirectory
         if dropsDuplicates { content.duplicates = index }
         return content
+    }
+}
+
+extension ContentExtent {
+    package init(wholePageFlag: Bool, preciseFlag: Bool) throws {
+        guard !(wholePageFlag && preciseFlag) else {
+            throw ExitError(ExitError.wrongUse, "--precise cannot be combined with --whole-page")
+        }
+        self.init(isWholePage: wholePageFlag, isPrecise: preciseFlag)
     }
 }
 

@@ -19,7 +19,7 @@ extension Response {
         _ format: ContentFormat = .markdown, wholePage: Bool = false
     ) async throws(ContentError) -> PageContent {
         await convertDocument()
-        return try loadedContent(format, wholePage: wholePage)
+        return try loadedContent(format, ContentExtent(isWholePage: wholePage))
     }
 
     /// Whether `content` supports the media type.
@@ -49,7 +49,9 @@ extension Response {
     }
 
     /// As `content`, after `convertDocument`.
-    package func loadedContent(_ format: ContentFormat, wholePage: Bool) throws(ContentError) -> PageContent {
+    package func loadedContent(_ format: ContentFormat, _ extent: ContentExtent) throws(ContentError)
+        -> PageContent
+    {
         if let converted = facts.searched.withLock({ $0.converted }) {
             return try converted.get().content(as: format, url: url)
         }
@@ -60,15 +62,15 @@ extension Response {
                 code: "unsupported_type", cause: "the response has the type \(type?.essence ?? "(none)")",
                 remedy: "only HTML, plain text, Markdown, PDF, DOCX, ODT and EPUB have content")
         }
-        return document.content(as: format, wholePage: wholePage)
+        return document.content(as: format, extent)
     }
 
     /// As `loadedContent`, computed once for several fields. An error becomes a warning about the page.
-    package func sharedContent(_ format: ContentFormat, wholePage: Bool) -> PageContent? {
-        let key = "\(format) \(wholePage)"
+    package func sharedContent(_ format: ContentFormat, _ extent: ContentExtent) -> PageContent? {
+        let key = "\(format) \(extent)"
         if let known = facts.searched.withLock({ $0.contents[key] }) { return known }
         do {
-            let content = try loadedContent(format, wholePage: wholePage)
+            let content = try loadedContent(format, extent)
             facts.searched.withLock { $0.contents[key] = content }
             return content
         } catch {

@@ -21,6 +21,8 @@ struct ScrapeCommand: AsyncParsableCommand, BrieflyExplained {
     var content = ContentFormat.markdown.description
     @Flag(help: "Keep navigation, footers and the like.")
     var wholePage = false
+    @Flag(help: "Favour precision: leave doubtful text out of the content, at the risk of losing some.")
+    var precise: Bool = false
     @Flag(help: "Print the URL and the page's metadata first, as YAML.")
     var frontMatter = false
     @OptionGroup(title: "Requests") var session: SessionOptions
@@ -43,7 +45,8 @@ struct ScrapeCommand: AsyncParsableCommand, BrieflyExplained {
     func run() async throws {
         let (format, seed) = (try ContentFormat(option: content), try Seed(page: url))
         let loader = PageLoader(try RequestSettings(connection, session, pages), home: seed.url)
-        let options = ScrapedContent.Options(isWholePage: wholePage, PageLoader.remedies)
+        let extent = try ContentExtent(wholePageFlag: wholePage, preciseFlag: precise)
+        let options = ScrapedContent.Options(extent, PageLoader.remedies)
         let (page, warnings) = try await loader.load(seed.marking(Request(seed.url)), .content) {
             Self.read($0, as: format, options, &$1)
         }

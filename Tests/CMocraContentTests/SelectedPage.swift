@@ -15,11 +15,11 @@ struct SelectedPage {
 
     var isDoubtful: Bool { leftOut > 0 }
 
-    init(_ html: String, url: String = "https://example.org/page") {
-        self.init(bytes: Array(html.utf8), url: url)
+    init(_ html: String, url: String = "https://example.org/page", isPrecise: Bool = false) {
+        self.init(bytes: Array(html.utf8), url: url, isPrecise: isPrecise)
     }
 
-    init(bytes html: [UInt8], url: String = "https://example.org/page") {
+    init(bytes html: [UInt8], url: String = "https://example.org/page", isPrecise: Bool = false) {
         let guarded = GuardedBytes(capacity: html.count + 1)
         (markdown, metadata, revealed, leftOut) = unsafe guarded.with(html, .beforeGuard) { data, count in
             var tree = unsafe mocra_html_tree()
@@ -27,7 +27,7 @@ struct SelectedPage {
             precondition(parsed == 0, "no memory for a page")
             defer { unsafe mocra_html_tree_free(&tree) }
             var keep = unsafe [UInt8](repeating: 0xff, count: Int(tree.count))
-            let selected = unsafe mocra_content_select(&tree, &keep)
+            let selected = unsafe mocra_content_select(&tree, isPrecise, &keep)
             precondition(selected >= 0, "no memory for the selection")
             let revealed = keep.count { $0 == MOCRA_CONTENT_KEEP_HIDDEN }
             return unsafe (Self.markdown(&tree, keep), Self.metadata(&tree, keep, url), revealed, selected)

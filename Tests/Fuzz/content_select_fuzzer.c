@@ -64,7 +64,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size) {
     else
         REQUIRE(mocra_html_tree_init(&tree, data, size - start, url_length == 2) == 0);
     uint8_t *keep = malloc(tree.count);
-    int result = mocra_content_select(&tree, keep);
+    int result = mocra_content_select(&tree, url_length % 4 == 3, keep);
     REQUIRE(result >= 0 && (size_t)result <= 3 * size);
     uint8_t label[MOCRA_CONTENT_LABEL_BYTES_MAX];
     for (uint32_t node = 1; node < tree.count; node++)

@@ -10,10 +10,10 @@ enum { MOCRA_CONTENT_KEEP_HIDDEN = 2 };
 
 // Sets `keep[node]` to a value other than 0 for each node of the main content and for its ancestors, and to 0
 // for all others. For a page without main content, all of it is 0.
-// `keep` has `tree->count` bytes. Runs in linear time.
+// `keep` has `tree->count` bytes. `is_precise` leaves doubtful blocks out. Runs in linear time.
 //
 // Returns the number of letters and digits that were left out although they may be content, or 0 if that
 // deserves no warning, or -ENOMEM.
-int mocra_content_select(const mocra_html_tree *tree, uint8_t *keep);
+int mocra_content_select(const mocra_html_tree *tree, bool is_precise, uint8_t *keep);
 
 #endif

@@ -37,8 +37,14 @@ typedef struct select_box_state {
     bool ignores_microdata;
     // In the readers' comments or reviews.
     bool is_in_comments;
-    // The post of a forum or the comment that it is in, or 0.
+    // Whether it is the post of a forum or a comment.
+    bool is_post;
+    // The nearest such box that does not enclose the content, or 0.
     uint32_t post;
+    // The nearest post or box with the posts' class, such as an opening post that stands apart, or 0.
+    uint32_t entry;
+    // The box around it that holds what a post's author wrote, or 0.
+    uint32_t message;
     // A code block or a table of data, or a part of one.
     bool is_data;
     // A question or tab name, or the collapsed part that it opens.
@@ -46,7 +52,7 @@ typedef struct select_box_state {
     bool is_in_disclosure_control;
     // The text of a checklist's line, which is marked up as the label of its checkbox.
     bool is_checklist_label;
-    // In a list of several unlinked lines, such as ingredients or features.
+    // In a list of several unlinked lines, such as ingredients, features or labelled facts.
     bool is_in_plain_list;
     // A row of tab names.
     bool has_tabs;
@@ -57,6 +63,10 @@ typedef struct select_box_state {
     uint32_t text_size;
     uint32_t data_size;
     uint32_t plain_list_size;
+    // The size of the links to documents.
+    uint32_t document_size;
+    // Images that equal the one before or after them.
+    uint32_t icons;
     uint32_t sentences;
     // The size of the statements outside buttons and labels.
     uint32_t statement_size;
@@ -84,6 +94,8 @@ typedef struct select_box_state {
 typedef struct select_choice {
     const select_layout *layout;
     const select_outline *outline;
+    // Leaves out the rules that keep doubtful blocks.
+    bool is_precise;
     float *probabilities;
     bool *chosen;
     select_box_state *states;
@@ -167,10 +179,17 @@ bool mocra_select_is_authored(const select_choice *choice, uint32_t box);
 // Adds the price and the specifications to a product's description.
 void mocra_select_complete_product(select_choice *choice);
 
+// Marks the posts and their messages in the states.
+void mocra_select_find_posts(select_choice *choice);
+
+// Adds the remaining messages of a discussion.
+void mocra_select_keep_messages(select_choice *choice);
+
 // Sets `is_insert` and `is_mixed` in the states. `bulk` is the box that has the bulk of the chosen text.
 void mocra_select_find_inserts(select_choice *choice, uint32_t bulk);
 
-// Finds the region that spans the chosen blocks, and chooses all of it but its inserts.
+// Finds the region that spans the chosen blocks, and chooses all of it but its inserts. A precise choice
+// adds only its code and tables.
 void mocra_select_keep_region(select_choice *choice);
 
 // Adds the text under each chosen heading or term, without its inserts.
@@ -191,7 +210,7 @@ int mocra_select_count_left_out(const select_choice *choice);
 
 // Chooses blocks by their probabilities, which it smooths in place, and marks their nodes in a zeroed `keep`.
 // Returns as `mocra_content_select` does.
-int mocra_select_choose(const select_layout *layout, float *probabilities, uint8_t *keep);
+int mocra_select_choose(const select_layout *layout, float *probabilities, bool is_precise, uint8_t *keep);
 
 // Adds headings and their text, drops copies, and makes tables and lists whole.
 void mocra_select_complete(select_choice *choice);

@@ -155,8 +155,16 @@ static bool is_in_offer(const select_choice *choice, const select_block *block) 
            choice->outline->boxes[item].totals.prices > 0;
 }
 
+// A heading, or the text of a control. Neither is content by itself.
+static bool is_label(const select_choice *choice, uint32_t index) {
+    const select_block *block = &choice->outline->blocks[index];
+    if (index == choice->layout->headline) return select_is_title(choice, index) || !select_is_prose(block);
+    return (select_is_title(choice, index) && block->link_size == 0) ||
+           (select_strengths(choice->layout, block->box)[HINT_CONTROL] != 0 && !select_is_statement(block));
+}
+
 // The model is reliable only on larger pages with prose. On a small page, on an index of links, or if the
-// model finds nothing outside the site's frame, choose everything outside the frame.
+// model finds only headings outside the site's frame, choose everything outside the frame.
 static void choose_on_plain_page(select_choice *choice) {
     const select_outline *outline = choice->outline;
     bool has_main = false;
@@ -173,7 +181,7 @@ static void choose_on_plain_page(select_choice *choice) {
         }
         size += block->text.size;
         link_size += block->link_size;
-        chosen_blocks += choice->chosen[index];
+        chosen_blocks += choice->chosen[index] && !is_label(choice, index);
         prose_inside += prose;
     }
     bool is_index = link_size > size - size / 5 && prose_inside < INDEX_PROSE_MAX;
@@ -184,11 +192,30 @@ static void choose_on_plain_page(select_choice *choice) {
         choice->chosen[index] = is_candidate(choice, &outline->blocks[index], has_main);
 }
 
-int mocra_select_choose(const select_layout *layout, float *probabilities, uint8_t *keep) {
+// A listing may be marked up as a menu. If the main landmark would give only headings, it is kept whole.
+static void fall_back_to_main(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    bool has_heading = false;
+    for (uint32_t index = 0; index < outline->block_count; index++) {
+        if (choice->chosen[index] && !is_label(choice, index)) return;
+        has_heading |= choice->chosen[index];
+    }
+    for (uint32_t index = 0; has_heading && index < outline->block_count; index++) {
+        const select_block *block = &outline->blocks[index];
+        const select_box_state *state = &choice->states[block->box];
+        const uint8_t *strengths = select_strengths(choice->layout, block->box);
+        choice->chosen[index] |= state->is_in_main && !state->is_concealed &&
+                                 !is_placeholder(choice, block) &&
+                                 strengths[HINT_CONTROL] + strengths[HINT_DIALOG] == 0;
+    }
+}
+
+int mocra_select_choose(const select_layout *layout, float *probabilities, bool is_precise, uint8_t *keep) {
     const select_outline *outline = layout->outline;
     select_choice choice = {
         .layout = layout,
         .outline = outline,
+        .is_precise = is_precise,
         .probabilities = probabilities,
         .chosen = calloc(outline->block_count, sizeof *choice.chosen),
         .states = calloc(outline->box_count, sizeof *choice.states),
@@ -203,12 +230,15 @@ int mocra_select_choose(const select_layout *layout, float *probabilities, uint8
         find_frame(&choice);
         drop_menus(&choice);
         choose_on_plain_page(&choice);
+        mocra_select_find_posts(&choice);
         mocra_select_keep_region(&choice);
+        mocra_select_keep_messages(&choice);
         mocra_select_complete_product(&choice);
         result = mocra_select_keep_declared(&choice);
     }
     if (result == 0) {
         mocra_select_complete(&choice);
+        if (!is_precise) fall_back_to_main(&choice);
         result = mocra_select_add_footnotes(&choice, keep);
     }
     if (result == 0) result = mocra_select_mark(&choice, keep);

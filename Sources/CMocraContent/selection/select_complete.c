@@ -133,7 +133,7 @@ static void add_headings(select_choice *choice) {
 
 void mocra_select_complete(select_choice *choice) {
     add_headings(choice);
-    mocra_select_keep_sections(choice);
+    if (!choice->is_precise) mocra_select_keep_sections(choice);
     for (uint32_t index = 0; index < choice->outline->block_count; index++)
         choice->chosen[index] =
             choice->chosen[index] && !is_variant(choice, index) && !is_control(choice, index);

@@ -67,7 +67,7 @@ static bool may_be_content(const select_choice *choice, const tally *tallies, ui
     uint32_t kind = choice->layout->blocks[index].first_alike;
     uint32_t kept_size = choice->chosen_before[choice->outline->block_count];
     if (tallies[kind].kept_size > kept_size / CONTENT_RATIO_MAX && !state->is_page_frame) return true;
-    if (select_is_linked(block)) return false;
+    if (select_is_linked(block) && block->document_size == 0) return false;
     if (resembles_boilerplate(choice, block)) return probability >= BOILERPLATE_PROBABILITY_MIN;
     bool is_apart = state->is_frame || select_is_insert(choice, index);
     bool is_margin = index < choice->region_start || (index >= choice->region_end && is_apart);

@@ -111,6 +111,22 @@ static bool names_component(byte_span name) {
            span_is(name, "data-component") || span_is(name, "itemtype");
 }
 
+// The file's name may be in the path or in the query.
+static bool names_document(byte_span url) {
+    static const char *const suffixes[] = {"pdf",  "doc", "docx", "odt", "rtf",  "epub", "xls",
+                                           "xlsx", "ods", "csv",  "ppt", "pptx", "odp"};
+    for (const uint8_t *dot; (dot = memchr(url.data, '.', url.length)) != NULL;) {
+        url = span_from(url, (size_t)(dot - url.data) + 1);
+        size_t length = 0;
+        while (length < url.length && (uint8_t)(span_lower(url.data[length]) - 'a') < 26) length++;
+        if (length < url.length && strchr("?#&; ", url.data[length]) == NULL) continue;
+#pragma unroll
+        for (size_t at = 0; at < sizeof suffixes / sizeof *suffixes; at++)
+            if (span_is((byte_span){url.data, length}, suffixes[at])) return true;
+    }
+    return false;
+}
+
 static void read_attribute(select_classifier *classifier, byte_span name, byte_span value, select_box *box) {
     if (span_is(name, "class")) {
         box->hints |= cached_hints(classifier, value);
@@ -120,6 +136,9 @@ static void read_attribute(select_classifier *classifier, byte_span name, byte_s
         box->hints |= MOCRA_HINT(LINK);
         box->links_to_fragment = span_starts(value, "#") || span_starts(value, "javascript:");
         box->links_to_host = span_starts(value, "http") || span_starts(value, "//");
+        box->links_to_document |= names_document(value);
+    } else if (span_is(name, "download") || (span_is(name, "type") && span_is(value, "application/pdf"))) {
+        box->links_to_document |= box->element == MOCRA_HTML_A;
     } else if (span_is(name, "id") || names_component(name)) {
         // The identifier of a heading, section or term repeats its text and says nothing about its role.
         bool is_bare_section = box->element == MOCRA_HTML_SECTION && box->signature == MOCRA_HTML_SECTION;
@@ -197,9 +216,9 @@ void mocra_select_classify(select_classifier *classifier, const mocra_html_tree 
     struct select_cached_tag *tag = &classifier->tag_results[slot];
     if (!is_known) {
         classify(classifier, tree, box);
-        *tag = (struct select_cached_tag){box->hints,         box->signature,    box->is_inline,
-                                          box->is_opaque,     box->names_notice, box->links_to_fragment,
-                                          box->links_to_host, box->microdata};
+        *tag = (struct select_cached_tag){box->hints,         box->signature,         box->is_inline,
+                                          box->is_opaque,     box->names_notice,      box->links_to_fragment,
+                                          box->links_to_host, box->links_to_document, box->microdata};
         return;
     }
     box->element = tree->nodes[box->node].element;
@@ -210,5 +229,6 @@ void mocra_select_classify(select_classifier *classifier, const mocra_html_tree 
     box->names_notice = tag->names_notice;
     box->links_to_fragment = tag->links_to_fragment;
     box->links_to_host = tag->links_to_host;
+    box->links_to_document = tag->links_to_document;
     box->microdata = tag->microdata;
 }

@@ -24,6 +24,7 @@ typedef struct select_classifier {
         bool names_notice;
         bool links_to_fragment;
         bool links_to_host;
+        bool links_to_document;
         uint8_t microdata;
     } tag_results[TAG_CACHE_SLOTS + 1];
 } select_classifier;

@@ -112,7 +112,7 @@ static bool is_teaser(const select_choice *choice, uint32_t index) {
     if (choice->states[index].link_blocks == 0) return false;
     const select_box *list = &choice->outline->boxes[choice->outline->boxes[index].outer];
     if (lists_names(choice, list) || lists_names(choice, &choice->outline->boxes[index])) return false;
-    return totals->images > 0 && totals->link_size > totals->size / 5 &&
+    return totals->images > choice->states[index].icons && totals->link_size > totals->size / 5 &&
            choice->states[index].sentences == 0 && choice->layout->boxes[index].twins > 1 &&
            !is_tabular(choice, index);
 }
@@ -165,18 +165,6 @@ static bool is_link_row(const select_choice *choice, uint32_t index) {
 static bool is_repeated(const select_choice *choice, const select_box *box) {
     const select_block_layout *blocks = choice->layout->blocks;
     return blocks[blocks[box->first_block].first_copy].copy_count >= LABEL_COPIES_MIN;
-}
-
-// One of several like boxes with links and two of these: a date, an author's portrait and a telling name.
-static bool is_post(const select_choice *choice, uint32_t index) {
-    static const uint64_t names =
-        MOCRA_HINT(POST) | MOCRA_HINT(COMMENT) | MOCRA_HINT(REPLY) | MOCRA_HINT(THREAD);
-    const select_box *box = &choice->outline->boxes[index];
-    const select_totals *totals = &box->totals;
-    if (choice->layout->boxes[index].item != index || totals->links == 0) return false;
-    if (select_box_has(box, choice->layout->headline)) return false;
-    bool has_portrait = totals->images > 0 && box->inner_hints & MOCRA_HINT(AUTHOR);
-    return (totals->dates > 0) + has_portrait + (((box->hints | box->inner_hints) & names) != 0) >= 2;
 }
 
 // Whether a box is a part of a titled entry, as in a changelog. If the entry names an author, that holds only
@@ -311,11 +299,14 @@ static verdict judge(const select_choice *choice, uint32_t index) {
     // Markup is stronger evidence than shape, so it outweighs more of the model's choice.
     uint32_t chosen_size = select_chosen_size(choice, box);
     uint64_t tags = chosen_size <= box->totals.size / 2 ? insert_tags(choice, index) : 0;
-    // An aside with a list of facts is the author's, even with a picture or a link.
-    if (tags == MOCRA_HINT(ASIDE) && state->plain_list_size > box->totals.size / 3 && !state->is_page_frame)
+    // An aside with a list of facts or documents is the author's, even with a picture or a link.
+    if (tags == MOCRA_HINT(ASIDE) && state->plain_list_size + state->document_size > box->totals.size / 3 &&
+        !state->is_page_frame)
         return VERDICT_MIXED;
     if (tags != 0 || is_tooltip(choice->outline, box)) return VERDICT_INSERT;
     if (chosen_size > box->totals.size / 4) return VERDICT_NONE;
+    // A link to a document is neither navigation nor the teaser of another page.
+    if (state->document_size > box->totals.link_size / 2 && !state->is_in_comments) return VERDICT_NONE;
     if (!is_menu(choice, index)) {
         if (holds_data(choice, index)) return VERDICT_NONE;
         if (holds_comments(choice, index) || surrounds_message(choice, index)) return VERDICT_INSERT;
@@ -325,7 +316,7 @@ static verdict judge(const select_choice *choice, uint32_t index) {
     }
     // A few labels, such as "Share" or a date, go with their links.
     bool has_text = state->paragraphs > 0 || state->free_blocks > box->totals.links + LABELS_MAX;
-    return has_text && !is_card(choice, index) ? VERDICT_MIXED : VERDICT_INSERT;
+    return (has_text && !is_card(choice, index)) || state->document_size > 0 ? VERDICT_MIXED : VERDICT_INSERT;
 }
 
 // Whether a box has the headline that a reader sees, and not a copy in a menu or a dialog.
@@ -349,7 +340,7 @@ void mocra_select_find_inserts(select_choice *choice, uint32_t bulk) {
         if (box->totals.blocks == 0 || has_bulk || (!parent->is_insert && shows_headline(choice, index)))
             continue;
         state->names = box->hints | parent->names;
-        state->post = is_post(choice, index) ? index : parent->post;
+        state->post = state->is_post ? index : parent->post;
         state->is_in_comments = parent->is_in_comments || holds_comments(choice, index);
         verdict verdict = parent->is_insert ? VERDICT_INSERT : judge(choice, index);
         state->is_insert = verdict == VERDICT_INSERT;

@@ -104,10 +104,11 @@ static bool labels_fields(const select_choice *choice, const select_block *block
 }
 
 static bool is_plain_list(const select_box *box, const select_box_state *state) {
+    if (box->totals.link_size > box->totals.size / 4) return false;
+    if (box->element == MOCRA_HTML_DL) return state->paragraphs > LIST_LINES_MIN && box->totals.controls == 0;
     return (box->element == MOCRA_HTML_UL || box->element == MOCRA_HTML_OL) &&
            state->items >= LIST_LINES_MIN && state->paragraphs >= LIST_LINES_MIN &&
-           box->totals.blocks <= 3 * state->items && box->totals.words >= 2 * state->items &&
-           box->totals.link_size <= box->totals.size / 4;
+           box->totals.blocks <= 3 * state->items && box->totals.words >= 2 * state->items;
 }
 
 static void count_controls(select_choice *choice) {
@@ -121,9 +122,24 @@ static void count_controls(select_choice *choice) {
     }
 }
 
+// All attributes must match, since pictures that load lazily share their `src`.
+static void find_icons(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    byte_span last = {0};
+    for (uint32_t index = 1, previous = 0; index < outline->box_count; index++) {
+        if (outline->boxes[index].element != MOCRA_HTML_IMG) continue;
+        byte_span own = span_of(outline->tree, outline->tree->nodes[outline->boxes[index].node].attributes);
+        if (own.length > 0 && own.length == last.length && memcmp(own.data, last.data, own.length) == 0)
+            choice->states[index].icons = choice->states[previous].icons = 1;
+        last = own;
+        previous = index;
+    }
+}
+
 void mocra_select_measure(select_choice *choice) {
     const select_outline *outline = choice->outline;
     count_controls(choice);
+    find_icons(choice);
     for (uint32_t index = 0; index < outline->block_count; index++) {
         const select_block *block = &outline->blocks[index];
         if (is_text_element(outline->boxes[block->container].element) || select_is_sentence(block))
@@ -132,6 +148,7 @@ void mocra_select_measure(select_choice *choice) {
         if (select_is_statement(block) && !select_is_title(choice, index))
             choice->states[block->box].statement_size += block->text.size;
         choice->states[block->box].link_blocks += block->link_size == block->text.size;
+        choice->states[block->box].document_size += block->document_size;
         bool is_free = block->text.words > 0 && block->link_size < block->text.size &&
                        !select_is_title(choice, index) && !(block->inline_hints & MOCRA_HINT(CONTROL));
         choice->states[block->box].free_blocks += is_free;
@@ -155,6 +172,8 @@ void mocra_select_measure(select_choice *choice) {
         if (state->is_in_plain_list) state->plain_list_size = box->totals.size;
         parent->plain_list_size += state->plain_list_size;
         parent->has_code |= state->has_code |= element == MOCRA_HTML_PRE && box->totals.blocks > 0;
+        parent->document_size += state->document_size;
+        parent->icons += state->icons;
         parent->text_size += state->text_size;
         parent->sentences += state->sentences;
         parent->statement_size += state->statement_size;

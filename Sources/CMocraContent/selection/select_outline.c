@@ -59,6 +59,7 @@ static bool add_text(builder *builder, uint32_t node) {
     uint32_t before = block->text.size;
     mocra_select_count_text(&builder->vocabulary, SOURCE_BODY, text.data, text.length, &block->text);
     if (box->is_in_link) block->link_size += block->text.size - before;
+    if (box->links_to_document) block->document_size += block->text.size - before;
     if (builder->emphasis_depth > 0) block->emphasis_size += block->text.size - before;
     if (box->is_inline) block->inline_hints |= box->hints;
     block->is_declared |= box->microdata & MICRODATA_CONTENT;
@@ -141,6 +142,7 @@ static void open_box(builder *builder, uint32_t node) {
     box->totals.controls = element == MOCRA_HTML_INPUT || element == MOCRA_HTML_BUTTON ||
                            element == MOCRA_HTML_SELECT || element == MOCRA_HTML_TEXTAREA;
     box->is_in_link = box->totals.links != 0 || outline->boxes[box->parent].is_in_link;
+    box->links_to_document |= outline->boxes[box->parent].links_to_document;
     if (box->totals.links != 0) builder->new_link = index;
     builder->images += box->totals.images;
     builder->emphasis_depth += is_emphasis(element);

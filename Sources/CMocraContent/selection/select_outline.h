@@ -71,6 +71,8 @@ typedef struct select_box {
     // Set on the link itself.
     bool links_to_fragment;
     bool links_to_host;
+    // It is, or is in, a link to a PDF or an office file.
+    bool links_to_document;
     // Bits of `select_microdata`. Descendants inherit MICRODATA_CONTENT and MICRODATA_PRODUCT.
     uint8_t microdata;
 } select_box;
@@ -107,6 +109,8 @@ typedef struct select_block {
     uint32_t container;
     uint32_t link_size;
     uint32_t links;
+    // The part of `link_size` that leads to documents.
+    uint32_t document_size;
     uint32_t fragment_links;
     uint32_t host_links;
     uint32_t emphasis_size;

@@ -68,21 +68,37 @@ static bool is_plainly_content(const select_choice *choice, uint32_t index, cons
         !choice->states[choice->outline->blocks[headline].box].is_frame)
         return false;
     if (select_is_title(choice, index)) return is_in_body || state->is_in_main;
-    return is_in_body && (select_is_sentence(block) || state->is_in_plain_list);
+    return is_in_body && (select_is_sentence(block) || state->is_in_plain_list || block->document_size > 0);
 }
 
-// An article may be one part of the main landmark. Code or a table under a heading of its own is another, and
-// the heading brings the rest of its section along.
-static void keep_data_beside(select_choice *choice, const select_box *bounds) {
+// Whether a block is in the main landmark, and in no part of the frame but an aside.
+static bool is_beside_content(const select_choice *choice, uint32_t index) {
+    static const uint64_t apart =
+        (MOCRA_FRAME_TAGS | MOCRA_FRAME_NAMES) & ~(MOCRA_HINT(ASIDE) | MOCRA_HINT(SIDEBAR));
+    uint32_t box = choice->outline->blocks[index].box;
+    const select_box_state *state = &choice->states[box];
+    bool is_comment = state->post != 0 && select_strengths(choice->layout, box)[HINT_COMMENT] != 0;
+    return state->is_in_main && !state->is_insert && !is_comment &&
+           !(state->is_frame && state->names & apart);
+}
+
+// An article may be one part of the main landmark. Documents and lists of facts are others, and so is code or
+// a table under a heading of its own. The heading brings the rest of its section along.
+static void keep_data_beside(select_choice *choice) {
+    static const uint64_t offers =
+        MOCRA_HINT(FILTER) | MOCRA_HINT(FORM) | MOCRA_HINT(ACCOUNT) | MOCRA_HINT(SUBSCRIBE);
     for (uint32_t index = 0; index < choice->outline->block_count; index++) {
-        uint32_t box = choice->outline->blocks[index].box, heading = choice->layout->blocks[index].heading;
-        const select_box_state *state = &choice->states[box];
-        if (!state->is_data || !state->is_in_main || state->is_frame || state->is_insert) continue;
-        if (select_box_has(bounds, index) || heading == MOCRA_SELECT_NONE || select_box_has(bounds, heading))
-            continue;
-        const select_box_state *title = &choice->states[choice->outline->blocks[heading].box];
-        bool is_comment = state->post != 0 && select_strengths(choice->layout, box)[HINT_COMMENT] != 0;
-        if (title->is_in_main && !title->is_frame && !title->is_insert && !is_comment)
+        const select_block *block = &choice->outline->blocks[index];
+        const select_box_state *state = &choice->states[block->box];
+        if (select_is_in_region(choice, index) || !is_beside_content(choice, index)) continue;
+        // Each of several cards or posts has facts about something else.
+        const select_box_layout *places = choice->layout->boxes;
+        bool is_in_series = state->post != 0 || places[places[block->box].item].twins >= SELECT_CARDS_MIN;
+        bool is_fact = state->is_in_plain_list && !is_in_series && !(state->names & offers);
+        choice->chosen[index] |= is_fact || block->document_size > 0;
+        uint32_t heading = choice->layout->blocks[index].heading;
+        if (state->is_data && heading != MOCRA_SELECT_NONE && !select_is_in_region(choice, heading) &&
+            is_beside_content(choice, heading))
             choice->chosen[heading] = choice->chosen[index] = true;
     }
 }
@@ -119,8 +135,10 @@ void mocra_select_keep_region(select_choice *choice) {
     choice->region_start = first;
     choice->region_end = last + 1;
     for (uint32_t index = first; index <= last; index++)
-        choice->chosen[index] |= !select_is_insert(choice, index);
-    keep_data_beside(choice, bounds);
+        if (!choice->is_precise || choice->states[outline->blocks[index].box].is_data)
+            choice->chosen[index] |= !select_is_insert(choice, index);
+    if (choice->is_precise) return;
+    keep_data_beside(choice);
     keep_text_between(choice);
 }
 

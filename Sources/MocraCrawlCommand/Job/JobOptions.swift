@@ -78,6 +78,7 @@ extension JobOption {
         JobOption("content", .text(\.plan.content.part.format), needs: items),
         JobOption("links", .flag(\.plan.writesLinks.isOn), needs: items),
         JobOption("whole-page", .flag(\.plan.content.part.isWholePage)),
+        JobOption("precise", .flag(\.plan.content.part.isPrecise.isOn)),
         JobOption(
             "drop-duplicates", .flag(\.plan.content.part.dropsDuplicates),
             notWithShards: "shards share no index of their pages' content", notWith: ["list"]),

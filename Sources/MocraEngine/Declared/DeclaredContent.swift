@@ -8,7 +8,7 @@ struct DeclaredContent: Sendable {
     private let name: String
     /// Nil for metadata and the hash.
     private let format: ContentFormat?
-    private let isWholePage: Bool
+    private let extent: ContentExtent
     /// The elements to convert in place of the main content.
     private let selector: PageExpression?
 
@@ -16,12 +16,16 @@ struct DeclaredContent: Sendable {
     init?(_ table: inout TableReader, selector: PageExpression?) {
         let wholePage = table.flag("whole_page")
         if wholePage != nil, table.value("content") == nil { table.fault("whole_page", "requires content") }
+        let precise = table.flag("precise")
+        if precise != nil, table.value("content") == nil { table.fault("precise", "requires content") }
+        if precise == true, wholePage == true { table.fault("precise", "cannot be combined with whole_page") }
         let name = table.read("content", Self.names.joined(separator: ", ")) { kind in
             if case .text(let text) = kind, Self.names.contains(text) { text } else { nil }
         }
         guard let name else { return nil }
         (self.name, self.selector) = (name, selector)
-        (format, isWholePage) = (ContentFormat(name: name), wholePage ?? false)
+        format = ContentFormat(name: name)
+        extent = ContentExtent(isWholePage: wholePage == true, isPrecise: precise == true)
         if table.value("value") != nil { table.fault("content", "cannot be combined with value") }
         if selector != nil, format == nil {
             table.fault("content", "a selector needs text, markdown or html")
@@ -61,11 +65,11 @@ struct DeclaredContent: Sendable {
         if case .element(let node) = match, node.isElement, !node.document.isXML {
             return node.content(as: format)
         }
-        return HTMLDocument(match.text, url: page.url).content(as: format, wholePage: true)
+        return HTMLDocument(match.text, url: page.url).content(as: format, .wholePage)
     }
 
     private func value(of page: borrowing Response) -> [DeclaredValue] {
-        guard let content = page.sharedContent(format ?? .text, wholePage: isWholePage) else { return [] }
+        guard let content = page.sharedContent(format ?? .text, extent) else { return [] }
         if format == nil, name != "hash" {
             return content.metadata.fields.filter { $0.name == name }.compactMap(\.value).map { .text($0) }
         }

@@ -14,10 +14,13 @@ struct ContentSelection: Sendable {
 
 extension HTMLDocument {
     /// Complexity: linear in the page.
-    package func content(as format: ContentFormat, wholePage: Bool, tags: TagFilter = TagFilter())
+    package func content(as format: ContentFormat, _ extent: ContentExtent, tags: TagFilter = TagFilter())
         -> PageContent
     {
-        let selection = contentSelection()
+        let wholePage = extent == .wholePage
+        let selection =
+            extent == .precise
+            ? withExtendedLifetime(self) { ContentTree(self).selection(isPrecise: true) } : contentSelection()
         var content = withExtendedLifetime(self) {
             ContentTree(self).content(as: format, keep: selection.mask, wholePage: wholePage) {
                 tags.apply(to: &$0, in: self)
@@ -29,7 +32,7 @@ extension HTMLDocument {
 
     func contentSelection() -> ContentSelection {
         if let known = mainContent.withLock({ $0 }) { return known }
-        let selection = withExtendedLifetime(self) { ContentTree(self).selection() }
+        let selection = withExtendedLifetime(self) { ContentTree(self).selection(isPrecise: false) }
         mainContent.withLock { $0 = selection }
         return selection
     }
@@ -59,9 +62,9 @@ extension ExtractionFaults {
         resolver = LinkResolver(base: document.baseURL, queryEncoding: document.queryEncoding)
     }
 
-    func selection() -> ContentSelection {
+    func selection(isPrecise: Bool) -> ContentSelection {
         var keep = [UInt8](repeating: 0, count: unsafe Int(tree.pointee.count))
-        let result = unsafe mocra_content_select(tree, &keep)
+        let result = unsafe mocra_content_select(tree, isPrecise, &keep)
         Self.require(result)
         return ContentSelection(mask: keep, lettersLeftOut: Int(result))
     }

@@ -35,7 +35,7 @@ package struct ConvertedDocument: Sendable {
         let document = HTMLDocument(html, url: url)
         // Images are members of the document's archive, and have no URL.
         let images = TagFilter(excluded: try? HTMLSelector("img"))
-        var content = document.content(as: format, wholePage: true, tags: images)
+        var content = document.content(as: format, .wholePage, tags: images)
         content.metadata = PageMetadata(headline: document.css(titleSelector).texts.first)
         content.pageCount = pageCount
         content.textlessPageCount = textlessPageCount

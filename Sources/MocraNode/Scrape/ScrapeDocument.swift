@@ -59,7 +59,7 @@ struct ScrapeDocument: JSONRepresentable {
             if let gap = text.gap, !warnings.contains(gap) { warnings.append(gap) }
         }
         if response.isHTML, metadata == nil {
-            metadata = response.document.content(as: .text, wholePage: false).metadata
+            metadata = response.document.content(as: .text, .main).metadata
         }
         if options.formats.contains(.rawHtml) {
             let isText = response.isHTML || response.contentType?.isText == true
@@ -94,7 +94,7 @@ struct ScrapeDocument: JSONRepresentable {
     )
         throws(APIError) -> ScrapedContent
     {
-        var reading = ScrapedContent.Options(isWholePage: !options.isMainContentOnly, remedies)
+        var reading = ScrapedContent.Options(options.isMainContentOnly ? .main : .wholePage, remedies)
         reading.tags = options.tags
         reading.keepsMarkup = true
         let text: ScrapedContent

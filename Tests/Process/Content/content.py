@@ -251,6 +251,8 @@ def test_wrong_options_are_refused(lab: Lab) -> None:
     for message, *flags in (
         ("accepted: text, markdown, html", "--content", "pdf"),
         ("requires --content", "--whole-page"),
+        ("--precise requires --content", "--precise"),
+        ("cannot be combined", "--content", "text", "--precise", "--whole-page"),
         ("requires --content", "--drop-duplicates"),
         ("cannot be combined", "--markdown-dir", "md", "--content", "text"),
         ("choose another name", "--content", "text", "--select", "author=css:p"),

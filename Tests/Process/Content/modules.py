@@ -71,11 +71,24 @@ def test_content_fields(lab: Lab) -> None:
         assert not items and any(name.startswith(code) for name in warnings(summary)), summary
 
 
+def test_precise_content_lacks_doubtful_text_in_every_interface(lab: Lab) -> None:
+    offer = "<div class=newsletter><p>Subscribe to our newsletter, and accept the privacy policy.</p></div>"
+    site = Site(lab, {"/": article("bees", more=offer)})
+    write_module(lab, site, 'fields = { main = "content:text", core = { content = "text", precise = true } }')
+    (item,), _ = crawl(lab)
+    assert "Subscribe" in item["main"]
+    assert item["core"] == item["main"].partition("Subscribe")[0].strip()
+    flags = (site.url, "--content", "text", "--precise")
+    assert run(lab, "scrape", *flags, "--allow-private").stdout.strip() == item["core"]
+    assert json.loads(run(lab, "crawl", *flags, *FAST, "--depth", "0").stdout)["text"] == item["core"]
+
+
 def test_wrong_fields_are_refused(lab: Lab) -> None:
     site = Site(lab, {})
     for field, message in (
         ('"content:pdf"', "accepted: text, markdown"),
         ('{ css = "p", whole_page = true }', "requires content"),
+        ('{ content = "text", whole_page = true, precise = true }', "cannot be combined"),
         ('{ css = "p", content = "author" }', "a selector needs"),
     ):
         write_module(lab, site, f"fields = {{ a = {field} }}")

@@ -73,6 +73,7 @@ def samples(lab, site):
         "warc-bodies": ["--warc-bodies", "received", "-o", "OUT/more/pages.warc.gz"],
         "fields": ["--fields", "url,status", "-o", "OUT/more/rows.csv"],
         "whole-page": ["--whole-page", "--content", "text"],
+        "precise": ["--precise", "--content", "text"],
         "drop-duplicates": ["--drop-duplicates", "--content", "text", "--from", seeds, "--exclude", "copy1"],
         "save": save,
         "save-type": [*save, "--save-type", "image"],

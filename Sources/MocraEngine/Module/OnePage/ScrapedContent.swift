@@ -14,14 +14,14 @@ package struct ScrapedContent: Sendable {
     }
 
     package struct Options: Sendable {
-        package var isWholePage: Bool
+        let extent: ContentExtent
         package var tags: TagFilter = TagFilter()
         /// Whether HTML keeps the page's own elements and attributes.
         package var keepsMarkup: Bool = false
         let remedies: Remedies
 
-        package init(isWholePage: Bool, _ remedies: Remedies) {
-            self.isWholePage = isWholePage
+        package init(_ extent: ContentExtent, _ remedies: Remedies) {
+            self.extent = extent
             self.remedies = remedies
         }
     }
@@ -39,10 +39,10 @@ package struct ScrapedContent: Sendable {
     package init(_ response: borrowing Response, as format: ContentFormat, _ options: Options)
         throws(ContentError)
     {
-        let isWhole = options.isWholePage || options.tags.includes
-        var content = try Self.content(of: response, as: format, wholePage: isWhole, options)
-        if content.body.isEmpty, !isWhole {
-            content = try Self.content(of: response, as: format, wholePage: true, options)
+        let extent = options.tags.includes ? .wholePage : options.extent
+        var content = try Self.content(of: response, as: format, extent, options)
+        if content.body.isEmpty, extent == .main {
+            content = try Self.content(of: response, as: format, .wholePage, options)
         }
         self.content = content
         gap = Self.gap(in: content, as: format, of: response, options)
@@ -72,17 +72,17 @@ package struct ScrapedContent: Sendable {
     }
 
     private static func content(
-        of response: borrowing Response, as format: ContentFormat, wholePage: Bool, _ options: Options
+        of response: borrowing Response, as format: ContentFormat, _ extent: ContentExtent, _ options: Options
     ) throws(ContentError) -> PageContent {
         guard response.isHTML, response.documentFormat == nil else {
             if !response.hasContent, canRead(response) || response.bodyBytes == 0 {
                 return PageContent(plainText: response.text(), as: format)
             }
-            return try response.loadedContent(format, wholePage: wholePage)
+            return try response.loadedContent(format, extent)
         }
         return format == .html && options.keepsMarkup
-            ? response.document.filteredHTML(wholePage: wholePage, tags: options.tags)
-            : response.document.content(as: format, wholePage: wholePage, tags: options.tags)
+            ? response.document.filteredHTML(wholePage: extent == .wholePage, tags: options.tags)
+            : response.document.content(as: format, extent, tags: options.tags)
     }
 
     private static func gap(

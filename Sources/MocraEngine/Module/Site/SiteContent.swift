@@ -3,7 +3,7 @@ import MocraFastPath
 /// What a site crawl does with the content of its pages.
 package struct SiteContent: Sendable {
     package let format: ContentFormat
-    package var isWholePage = false
+    package var extent: ContentExtent = .main
     /// Set to drop pages whose content an earlier page had.
     package var duplicates: SiteIndex?
     /// Set to write each page to a Markdown file.
@@ -47,8 +47,9 @@ package struct SiteContent: Sendable {
             return nil
         }
         var fields = Fields(format: format)
+        await response.convertDocument()
         do {
-            fields.content = try await response.content(format, wholePage: isWholePage)
+            fields.content = try response.loadedContent(format, extent)
         } catch {
             output.warn(error.warning(for: response.url))
             fields.failure = FetchFailure(kind: .parse, message: error.description, isRetryable: false)

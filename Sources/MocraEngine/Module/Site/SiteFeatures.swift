@@ -64,7 +64,7 @@ package final class SiteFeatures: Sendable {
         if let comparison, fields.file == nil {
             let converted = fields.content?.failure == nil ? fields.content?.content.body : nil
             output.reading = PageReading(
-                response, content: converted, isWholePage: content?.isWholePage == true, comparison)
+                response, content: converted, isWholePage: content?.extent == .wholePage, comparison)
             if fields.content?.failure != nil { output.reading?.problem = .unreadable }
         }
         return fields

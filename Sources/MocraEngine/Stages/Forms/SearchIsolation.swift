@@ -56,7 +56,8 @@ final class SearchIsolation: ResponseStage, VerdictStage {
     /// Whether the server can tell that two requests come from the same visitor.
     private static func hasSession(_ response: borrowing Response, _ attempt: Attempt) -> Bool {
         if response.header("set-cookie") != nil { return true }
-        return attempt.sent?.headers.contains { $0.isCookie || $0.name.lowercased() == "authorization" } == true
+        return attempt.sent?.headers.contains { $0.isCookie || $0.name.lowercased() == "authorization" }
+            == true
     }
 
     /// The links to further pages show whether those name the search. Without any, the step may build them.
