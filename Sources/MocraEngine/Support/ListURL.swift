@@ -8,6 +8,7 @@ enum ListURL {
     private static let positionNames: Set<String> = [
         "row", "rownum", "rowindex", "index", "idx", "pos", "position", "hit", "rec", "recnum", "nr", "n",
     ]
+    private static let termNames: Set<String> = ["q", "s", "query", "search", "term", "keyword", "keywords"]
     private static let resultWords: [String] = ["result", "search", "list", "export", "hits", "treffer"]
 
     /// Whether a parameter, as written, usually selects a page.
@@ -44,15 +45,23 @@ enum ListURL {
         return resultWords.contains(where: path.contains)
     }
 
+    /// Whether a URL looks like a search, and has no page number that the next request could count up.
+    static func opensSearch(_ url: WebURL) -> Bool {
+        guard !parts(of: url).isNumbered else { return false }
+        return url.path.lowercased().contains("search")
+            || url.queryParameters.contains { termNames.contains($0.name.lowercased()) }
+    }
+
     /// Whether `target` lacks a value of the query of `source` or, without a query, its last path segment.
     static func dropsTerm(of source: WebURL, in target: WebURL, body: [UInt8] = []) -> Bool {
         let values = source.queryParameters.filter { !isPaging($0.name) }.map(\.value)
         let terms = source.query == nil ? Array(source.path.split(separator: "/").suffix(1)) : values
         let text = "\(target.requestTarget)&\(String(decoding: body, as: UTF8.self))"
         let kept = Set(text.split { "/?&=".contains($0) }.map(\.formDecoded))
-        // A short value such as "1" may occur anywhere by chance.
+        // A short value such as "1" may occur anywhere by chance, and any value in the search's own path.
+        let rest = text.trimmingPrefix(source.query == nil ? "" : source.path)
         return terms.contains { term in
-            !term.isEmpty && !kept.contains(term.formDecoded) && !(term.count >= 3 && text.contains(term))
+            !term.isEmpty && !kept.contains(term.formDecoded) && !(term.count >= 3 && rest.contains(term))
         }
     }
 
