@@ -332,6 +332,9 @@ extension EngineConfiguration {
             "store.disk_reserve", .number(\.store.diskReserveBytes, 0...(1 << 50), .bytes),
             "Fetching pauses while free disk space is below this value."),
         ConfigurationKey(
+            "store.restart_outputs", .boolean(\.store.restartsOutputs),
+            "Whether a resumed run starts an output file again that was moved away or emptied."),
+        ConfigurationKey(
             "store.retention.crawl_log",
             .optionalNumber(\.store.crawlLogKeptMs, 1_000...(36_500 * 86_400_000), .seconds),
             "Retention period of the crawl log, which mocra why and mocra log read. - means forever."),

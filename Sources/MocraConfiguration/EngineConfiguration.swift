@@ -269,6 +269,8 @@ public struct StoreConfiguration: Sendable, Equatable {
     public var deadLettersKeptMs: Int?
     /// How long a node retains a finished run. Units: milliseconds.
     public var runsKeptMs = 30 * 86_400_000
+    /// Whether a resume starts an output file again that was moved away or emptied.
+    public var restartsOutputs = false
 
     public init() {}
 }

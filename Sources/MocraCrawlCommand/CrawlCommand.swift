@@ -135,7 +135,8 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         if !reporting.quiet { options.onStartProgress = { Terminal.printError("mocra: \($0)") } }
         options.hostOrders = try state.map { HostOrders(try CrawlOverrides(state: $0.path).read()) }
         do {
-            let configuration = try plan.engineConfiguration(over: try plan.settings(), state: state?.path)
+            var configuration = try plan.engineConfiguration(over: try plan.settings(), state: state?.path)
+            if storage.restartOutputs { configuration.store.restartsOutputs = true }
             try plan.warnAboutSpiderPoliteness(configuration)
             let pipe = plan.pipe(of: list)
             let seedFiles = try pipe == nil ? plan.openSeedFiles(adding: &list, in: state?.path) : []
@@ -153,7 +154,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             let isBegun = goesOn && state.map { StoredRun.hasBegunOutput($0.path) } ?? false
             if isBegun { try state?.requireUnrecordedArchives(outputs.localArchives) }
             var appended = isBegun ? plan.outputs : try continued + plan.appendedSpiderFeeds()
-            if plan.continuesArchives == true { appended += outputs.localArchives }
+            if plan.continuesArchives == true { appended += outputs.continuedByPasses }
             options.outputDirectories = [plan.content?.markdownDirectory].compactMap(\.self)
             options.replacedFiles = outputs.replacedFiles(appending: appended)
             let sinks = try outputs.sinks(
@@ -332,7 +333,14 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             summary = try await engine.run(options)
         } catch {
             await progress.end()
-            if areOutputsRefused.callback == true { try state?.restorePaths(in: plan) }
+            if areOutputsRefused.callback == true, let state {
+                try state.restorePaths(in: plan)
+                switch error {
+                case .sink(.changed), .sink(.refused):
+                    throw ExitError(error.exitCode, error.description + Self.restartAdvice(state))
+                default: break
+                }
+            }
             if case .stuck = error {
                 // An orderly exit would wait for the thread that is stuck.
                 Terminal.printError("mocra: \(error.description + Self.wayOn(error, state))")
@@ -445,8 +453,15 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         return switch error {
         case .store(.corrupt): ", or start again with --fresh"
         case .store(.locked), .store(.format), .store(.foreign): ""
+        case .sink(.refused(_, SinkError.disturbedReason)):
+            "; restore it and resume" + restartAdvice(state)
         default: "; progress is saved, resume with `mocra crawl --resume \(state.path)`"
         }
+    }
+
+    private static func restartAdvice(_ state: CrawlState) -> String {
+        "; to start that name again, move away any file that has it, and run"
+            + " `mocra crawl --resume \(state.path) --restart-outputs`"
     }
 
     func itemsGoToTerminal(_ plan: CrawlPlan) -> Bool {
@@ -463,6 +478,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             // With 2>&1, the lines below would otherwise land inside a summary that exceeds the buffer.
             fflush(nil)
         }
+        shown.progress.joinIncompleteOutputs()
         guard reporting.quiet else { return Terminal.printError(shown.text()) }
         for warning in shown.warnings { Terminal.printError("mocra: warning: \(warning)") }
         if shown.exitCode == ExitError.failed {

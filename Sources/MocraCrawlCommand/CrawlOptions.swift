@@ -165,6 +165,8 @@ extension CrawlCommand {
                 an unreadable robots.txt, and a list's inputs that a budget or a block refused.
                 """)
         var retryFailed = false
+        @Flag(help: "On a resume, start an output file again if it was moved away or emptied.")
+        var restartOutputs = false
         @Flag(help: "Run in memory. The crawl cannot be resumed after a crash.")
         var noState = false
         @Option(

@@ -129,6 +129,11 @@ package struct CrawlOutputs {
     /// Whether any output is a WARC file, which takes responses instead of items.
     package var hasArchive: Bool { outputs.contains { $0.sink.format == "warc" } }
 
+    /// The files that a later pass continues instead of replacing.
+    var continuedByPasses: [String] {
+        plan.rotates ? outputs.filter(\.sink.isLocal).map(\.path) : localArchives
+    }
+
     var hasItems: Bool { outputs.contains { $0.sink.format != "warc" } }
 
     /// The outputs as a node opens them. Those with a URL are named by their position.

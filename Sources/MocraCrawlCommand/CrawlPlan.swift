@@ -49,7 +49,7 @@ package struct CrawlPlan: Codable, Equatable {
     var rotateTime: String?
     /// The absolute path of the state directory when the plan was stored.
     var home: String?
-    /// Whether earlier passes have archives, to whose records this one's refer.
+    /// Whether this pass continues the archives and the numbered parts of earlier ones.
     var continuesArchives: Bool?
     var outputSecret: String?
     var outputArray: Bool?

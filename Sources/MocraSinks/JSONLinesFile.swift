@@ -7,7 +7,8 @@ import Synchronization
 /// nothing is dropped.
 ///
 /// A failure is permanent: every later call throws the same error, and buffered lines are lost. After a
-/// partial write, a regular file is truncated to its last complete line if possible.
+/// partial write, a regular file is truncated to its last complete line if possible. It is also a failure
+/// if the open file is renamed, deleted, cut or replaced.
 ///
 /// Isolation: any thread; a call may block for as long as the disk or the reader takes, so not on a ring
 /// loop.
@@ -32,6 +33,7 @@ public final class JSONLinesFile: Sendable {
         var failure: SinkError?
         /// The bytes that `endDigest` covers. Nil until it is first called.
         var lastBytes: [UInt8]?
+        var watch: FileWatch?
     }
 
     private let state: Mutex<State>
@@ -94,7 +96,8 @@ public final class JSONLinesFile: Sendable {
             State(
                 descriptor: descriptor, wholeBytes: isRegular ? status.st_size : 0,
                 isReplaced: appending || !isRegular || status.st_size == 0,
-                isUntouched: status.st_size == 0))
+                isUntouched: status.st_size == 0,
+                watch: FileWatch(descriptor, path: path, isAppendOnly: sealed == nil)))
         guard isRegular else { return }
         WriterMark.set(on: descriptor)
         if !appending { try WriterMark.requireNoOther(at: path) }
@@ -151,6 +154,7 @@ public final class JSONLinesFile: Sendable {
             if let failure = state.failure { throw failure }
             try replace(&state)
             try drain(&state)
+            try check(&state)
             guard isRegular else { return nil }
             guard state.isUntouched || fdatasync(state.descriptor) == 0 else {
                 let failure = Self.error(errno, path: path)
@@ -174,7 +178,7 @@ public final class JSONLinesFile: Sendable {
                 throw .changed(path: path, committed: length)
             }
             try WriterMark.requireNoOther(at: path)
-            if let code = truncate(state, to: offset) { throw Self.error(code, path: path) }
+            if let code = truncate(&state, to: offset) { throw Self.error(code, path: path) }
             state.wholeBytes = offset
             state.lastBytes = nil
             state.isReplaced = true
@@ -192,6 +196,7 @@ public final class JSONLinesFile: Sendable {
                 do throws(SinkError) {
                     try replace(&state)
                     try drain(&state)
+                    try state.watch?.check(comparing: true)
                 } catch {
                     failure = error
                 }
@@ -209,8 +214,18 @@ public final class JSONLinesFile: Sendable {
 
     // MARK: System calls
 
+    private func check(_ state: inout State) throws(SinkError) {
+        do throws(SinkError) {
+            try state.watch?.check()
+        } catch {
+            state.failure = error
+            throw error
+        }
+    }
+
     /// Returns the error code of a failure.
-    private func truncate(_ state: State, to length: off_t) -> Int32? {
+    private func truncate(_ state: inout State, to length: off_t) -> Int32? {
+        defer { state.watch = FileWatch(state.descriptor, path: path, isAppendOnly: sealed == nil) }
         guard let sealed else { return ftruncate(state.descriptor, length) == 0 ? nil : errno }
         do throws(FileDescriptor.Failure) {
             try sealed.truncate(to: length)
@@ -223,7 +238,8 @@ public final class JSONLinesFile: Sendable {
     /// Truncates the file's old contents, once.
     private func replace(_ state: inout State) throws(SinkError) {
         guard !state.isReplaced else { return }
-        if let code = truncate(state, to: 0) {
+        try check(&state)
+        if let code = truncate(&state, to: 0) {
             let failure = Self.error(code, path: path)
             state.failure = failure
             state.pending = []
@@ -240,7 +256,14 @@ public final class JSONLinesFile: Sendable {
         state.isUntouched = false
         var written = 0
         do throws(SinkError) {
+            try state.watch?.check()
             try writeAll(state.pending.span, to: state.descriptor, written: &written)
+            if sealed == nil {
+                try state.watch?.noteAppend(of: state.pending)
+            } else {
+                // The first write also cuts off a torn frame.
+                try state.watch?.noteWrite(mayShrink: true)
+            }
         } catch {
             state.failure = error
             cutPartialLine(state, written: written)

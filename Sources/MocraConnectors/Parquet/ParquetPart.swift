@@ -26,6 +26,7 @@ struct ParquetPart: Sendable {
     private var isFinished: Bool = false
     /// Whether a crash must not lose the rows.
     private var isDurable: Bool = true
+    private var watch: FileWatch?
     private var spool: JSONLinesFile?
     private var spooledBytes: Int = 0
     private var checkpointedBytes: UInt64 = 0
@@ -38,6 +39,7 @@ struct ParquetPart: Sendable {
         writer = try ParquetWriter(locking: path + Self.partialSuffix, name: path, creating: true)
         try Self.remove([path + Self.spoolSuffix, path])
         try writer.start(schema: schema)
+        watch = writer.watch(at: path + Self.partialSuffix)
     }
 
     /// Loads every row that an earlier process left. Returns nil if there is no part.
@@ -54,6 +56,7 @@ struct ParquetPart: Sendable {
         } else {
             return nil
         }
+        watch = writer.watch(at: isFinished ? path : path + Self.partialSuffix)
     }
 
     static func isUnfinished(_ path: String) -> Bool {
@@ -90,8 +93,16 @@ struct ParquetPart: Sendable {
     }
 
     mutating func write(_ lines: [UInt8]) throws(SinkError) {
+        try watch?.check()
         if isDurable, spool == nil { try resume(keeping: writer.rowCount) }
-        try writer.write(lines)
+        do throws(SinkError) {
+            try writer.write(lines)
+        } catch {
+            // The rows before an oversized item may have been written, and the file can still be finished.
+            try watch?.noteWrite()
+            throw error
+        }
+        try watch?.noteWrite()
         guard let spool else { return }
         spooledBytes += lines.count
         if writer.flushedBytes == checkpointedBytes, spooledBytes < Self.spooledBytesMax {
@@ -103,6 +114,7 @@ struct ParquetPart: Sendable {
 
     /// Makes the rows durable, and starts to spool later ones.
     mutating func commit() throws(SinkError) {
+        try watch?.check()
         if let spool {
             _ = try spool.commit()
         } else if !isFinished {
@@ -112,6 +124,7 @@ struct ParquetPart: Sendable {
 
     /// Gives the file its footer, and returns it. It takes no more rows.
     mutating func seal() throws(SinkError) -> ExistingFile {
+        try watch?.check(comparing: true)
         guard !isFinished else { return try ExistingFile(path) }
         do throws(SinkError) {
             if !isSealed { try writer.seal() }
@@ -121,6 +134,8 @@ struct ParquetPart: Sendable {
             throw error
         }
         isSealed = true
+        try watch?.noteWrite(mayShrink: true)
+        try watch?.check()
         return try ExistingFile(path + Self.partialSuffix)
     }
 
@@ -128,6 +143,12 @@ struct ParquetPart: Sendable {
     mutating func finish() throws(SinkError) {
         if !isFinished {
             _ = try seal()
+            guard !Self.hasContent(path) else {
+                throw .refused(
+                    place: path.debugDescription,
+                    reason: "another file has taken its name, so the items stay in its .partial file:"
+                        + " move the other one away")
+            }
             try move(from: path + Self.partialSuffix, to: path)
             try syncDirectory()
         }
@@ -144,11 +165,13 @@ struct ParquetPart: Sendable {
         guard isFinished else { return }
         try move(from: path, to: path + Self.partialSuffix)
         isFinished = false
+        watch = writer.watch(at: path + Self.partialSuffix)
         try syncDirectory()
     }
 
     private mutating func checkpoint() throws(SinkError) {
         let state = try writer.checkpoint()
+        try watch?.noteWrite()
         let word = UInt64(owner) << 32 | UInt64(state.count)
         let head = (0..<8).map { UInt8(truncatingIfNeeded: word >> (8 * $0)) }
         do throws(SmallFile.Failure) {

@@ -129,6 +129,10 @@ internal import Synchronization
 
     // MARK: Queries
 
+    func watch(at path: String) -> FileWatch? {
+        FileWatch(state.withLock { $0.descriptor }, path: path, isAppendOnly: false)
+    }
+
     var rowCount: UInt64 { counts.rows }
 
     /// Where the last row group ends.

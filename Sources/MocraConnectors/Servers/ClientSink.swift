@@ -52,7 +52,11 @@ final class ClientSink: ServerSink, UpsertingSink, DatabaseFileSink {
         return nil
     }
 
-    func close() async throws(SinkError) { try await sender.close() }
+    func close() async throws(SinkError) {
+        try await sender.close()
+        guard await receiver.hasLostItsFile else { return }
+        throw .refused(place: receiver.place, reason: SinkError.disturbedReason)
+    }
 }
 
 /// Keeps a connection open, and turns its outcomes into receipts.
@@ -65,8 +69,10 @@ private actor ClientReceiver: ItemReceiver {
     nonisolated let upserts = Atomic<Bool>(false)
     private var options: ClientOptions
     private var connection: ClientConnection?
+    private var watch: DatabaseWatch?
     private var usedAt: ContinuousClock.Instant = .now
     private var isInUse: Bool = false
+    private var wasDisturbed: Bool = false
     private var hasDelivered: Bool = false
     /// The acknowledged items of a batch that failed in part. The sender repeats the whole batch.
     private var stored: Set<String> = []
@@ -75,9 +81,14 @@ private actor ClientReceiver: ItemReceiver {
         place = address.place
         self.address = address
         self.options = options
+        watch = DatabaseWatch(address)
     }
 
+    /// Whether the file was disturbed when a connection last closed, or is now.
+    var hasLostItsFile: Bool { wasDisturbed || watch?.isIntact == false }
+
     func take(_ items: [OutgoingItem]) async -> ItemReceipt {
+        if hasLostItsFile { return .refused(SinkError.disturbedReason) }
         let isUpsert = upserts.load(ordering: .relaxed)
         var unsent = stored.isEmpty ? items : items.filter { !stored.contains($0.identity) }
         if isUpsert { unsent = items.currentRows }
@@ -101,6 +112,8 @@ private actor ClientReceiver: ItemReceiver {
     }
 
     func close() async {
+        // Closing writes a checkpoint, which would give a file that was cut its length again.
+        wasDisturbed = hasLostItsFile
         let old = connection.take()
         await old?.close()
     }
@@ -124,6 +137,7 @@ private actor ClientReceiver: ItemReceiver {
         if connection == nil {
             connection = current
             outcome = await current.open()
+            if outcome.status == .ok { watch = watch ?? DatabaseWatch(address) }
         }
         if outcome.status == .ok { outcome = await call(current) }
         if outcome.status != .ok { await close() }

@@ -107,6 +107,9 @@ extension JobOption {
         },
         JobOption("fresh", notOnNode: "each job starts a new run") { $0.storage.fresh },
         JobOption("retry-failed", notOnNode: "use POST /runs/ID/retry-failed") { $0.storage.retryFailed },
+        JobOption("restart-outputs", notOnNode: "set store.restart_outputs on the node") {
+            $0.storage.restartOutputs
+        },
         JobOption("no-state", notOnNode: nodeState) { $0.storage.noState },
         JobOption("disk-reserve", .text(\.plan.diskReserve), key: "store.disk_reserve", notOnNode: machine),
         JobOption("cache", .replaces, notOnNode: "it names a directory of this machine") {

@@ -15,9 +15,11 @@ struct OutputCheck {
     private(set) var changes: StoreBatch = StoreBatch()
     /// The archives that no longer have what earlier passes wrote.
     private(set) var restartedArchives: [String] = []
+    /// The outputs whose open file was gone, and which start again.
+    private(set) var restartedOutputs: [String] = []
     let sinks: [(name: String, sink: any Sink)]
     private var parts: [String: [FinishedPart]] = [:]
-    private var earlierArchives: [String: OutputRecord] = [:]
+    private var earlier: [String: OutputRecord] = [:]
     private let opening: RunOpening
     private let home: String
     private let boot: UInt64
@@ -41,11 +43,13 @@ struct OutputCheck {
         if !opening.isNew { records = try OutputRecord.all(in: store) }
         // The passes of a command share their parts.
         if !opening.isNew || !isOnNode { parts = try OutputRecord.parts(in: store) }
-        if records.isEmpty, !isOnNode { earlierArchives = try OutputRecord.earlierArchives(in: store) }
+        if records.isEmpty, !isOnNode { earlier = try OutputRecord.ofEarlierPasses(in: store) }
     }
 
     /// Errors: `sink` if an output has changed, or `store`.
-    mutating func run() throws(EngineError) {
+    ///
+    /// - Parameter restarts: Whether an output whose open file is gone or empty starts again.
+    mutating func run(restarts: Bool) throws(EngineError) {
         var pending: [(sequence: UInt64, items: ItemBatch)] = []
         do throws(StoreError) {
             if !opening.isNew { try opening.forEachItem { pending.append(($0, $1)) } }
@@ -54,12 +58,13 @@ struct OutputCheck {
         }
         let hasRecords = !records.isEmpty
         findMovedOutputs()
-        continueArchives()
+        continueEarlierPasses()
         for (name, sink) in sinks {
             let sequence = position.sinks[name]?.sequence ?? 0
             let waiting = pending.filter { $0.sequence > sequence }.map(\.items)
             var record = records[name] ?? OutputRecord(isArchive: sink is any ArchiveSink)
             do throws(SinkError) {
+                if restarts { try restartIfGone(sink, name, &record) }
                 try check(sink, name, &record, waiting)
             } catch {
                 throw .sink(error)
@@ -95,9 +100,7 @@ struct OutputCheck {
     private func check(_ sink: any Sink, _ name: String, _ record: inout OutputRecord, _ waiting: [ItemBatch])
         throws(SinkError)
     {
-        if let path = (sink as? any DatabaseFileSink)?.databasePath, record.items > 0,
-            !ExistingFile.hasContent(path)
-        {
+        if sink is any DatabaseFileSink, let path = lostFile(of: sink, record) {
             throw .refused(
                 place: path.debugDescription,
                 reason:
@@ -116,6 +119,7 @@ struct OutputCheck {
         guard let end = record.end else {
             if files.isAppending {
                 if !isRecorded, !position.sinks.isEmpty { try checkAdded(files, name) }
+                if !record.isArchive { try continueOpenPart(of: files, name) }
                 record.wholeDigest = try ExistingFile(files.path(files.firstNumber())).digest()
                 return
             }
@@ -159,6 +163,57 @@ struct OutputCheck {
         let isChange = items.source?.page == ItemBatch.Source.changes
         let lines = (isChange ? ChangeItem.droppingSources(of: items) : items).lines
         return lines.split(separator: UInt8(ascii: "\n")).map { Array($0) + [UInt8(ascii: "\n")] }
+    }
+
+    // MARK: Restarts
+
+    /// The path of an output's open file, if that had content and is now gone or empty.
+    private func lostFile(of sink: any Sink, _ record: OutputRecord) -> String? {
+        if let path = (sink as? any DatabaseFileSink)?.databasePath {
+            return record.items > 0 && !ExistingFile.hasContent(path) ? path : nil
+        }
+        guard let files = (sink as? any FileSink)?.files, let end = record.end, end.length > 0 else {
+            return nil
+        }
+        let path = files.path(end.number)
+        return [path, path + ".partial"].contains(where: ExistingFile.hasContent) ? nil : path
+    }
+
+    /// Forgets a lost file. A rotated output goes on with the next part, so that no name is used twice.
+    private mutating func restartIfGone(_ sink: any Sink, _ name: String, _ record: inout OutputRecord)
+        throws(SinkError)
+    {
+        let files = (sink as? any FileSink)?.files
+        // An earlier version has stored the position alone.
+        if let files, record.end == nil, let stored = position.sinks[name]?.position {
+            var known = record
+            known.end = FileEnd(position: stored, isRotated: files.numbered != nil)
+            if lostFile(of: sink, known) != nil { record = known }
+        }
+        guard let path = lostFile(of: sink, record) else { return }
+        // SQLite and Parquet keep their latest rows beside the file, and a restart would delete those.
+        if let rest = [path + "-wal", path + ".spool"].first(where: ExistingFile.hasContent) {
+            throw .refused(
+                place: path.debugDescription,
+                reason: "\(rest.debugDescription) has the latest rows of the earlier file: move it away too")
+        }
+        restartedOutputs.append(name)
+        record.items = 0
+        guard let files, let old = record.end else { return }
+        var end = FileEnd(number: files.numbered == nil ? 0 : old.number + 1, length: 0)
+        end.columns = old.columns
+        record.end = end
+        if position.sinks[name]?.position != nil {
+            position.sinks[name]?.position = end.position
+            changes.put(.meta, Outbox.key, position.bytes)
+        }
+        guard files.numbered != nil else { return }
+        let part =
+            files.format == "parquet"
+            ? FinishedPart(number: old.number, items: old.length, bytes: 0)
+            : FinishedPart(number: old.number, items: old.items, bytes: old.length)
+        parts[name, default: []].append(part)
+        OutputRecord.put(part, name, &changes)
     }
 
     // MARK: Moved outputs
@@ -227,13 +282,34 @@ struct OutputCheck {
         return bytes.indices.contains { bytes[$0...].starts(with: run) }
     }
 
-    /// Gives a new pass's archives the parts of the earlier passes.
-    private mutating func continueArchives() {
+    // MARK: Later passes
+
+    private func earlierRecords(of name: String) -> [String: OutputRecord] {
+        earlier.filter { $0 == name || $1.movedName($0, to: home) == name }
+    }
+
+    /// A pass that crashed has left an open part, perhaps with a torn end. This pass writes its items again,
+    /// and so continues at its last commit. Parquet finds that in its own files.
+    private func continueOpenPart(of files: OutputFiles, _ name: String) throws(SinkError) {
+        guard files.format != "parquet", let end = earlierRecords(of: name).values.first?.end else { return }
+        let number = files.firstNumber()
+        let file = try ExistingFile(files.path(number))
+        guard file.size > 0 else { return }
+        // A first part also stays open if its pass had no items.
+        let wasOpen = number == 1 || OutputFiles.exists(PartManifest.paths(of: files.path)[0])
+        guard wasOpen, number == end.number, (try? file.require(end)) != nil else {
+            return try files.requireOpenEnd()
+        }
+        files.committed(end)
+    }
+
+    /// Gives a new pass's outputs the parts of the earlier passes.
+    private mutating func continueEarlierPasses() {
         for (name, sink) in sinks {
             guard let files = (sink as? any FileSink)?.files else { continue }
-            let same = earlierArchives.filter { $0 == name || $1.movedName($0, to: home) == name }
+            let same = earlierRecords(of: name)
             for old in same.keys { moveParts(of: old, to: files.isAppending ? name : nil) }
-            let ends = same.values.compactMap(\.end)
+            let ends = same.values.filter(\.isArchive).compactMap(\.end)
             let isKept = ends.contains { (try? ExistingFile(files.path($0.number)).require($0)) != nil }
             if !ends.isEmpty, !isKept { restartedArchives.append(name) }
         }

@@ -3,7 +3,7 @@
 /// ```
 /// meta row "output/" | name: format | is an archive | items | missed | 1 + absent since, or 0 | whole digest
 ///                            | boot | state directory | for files: the `FileEnd`
-/// meta row "earlier/" | name: the same, for an archive of an earlier pass
+/// meta row "earlier/" | name: the same, for an archive or a rotated output of an earlier pass
 /// meta row "part/" | name | 0 | number (4 bytes): 1 + items, or 0 | bytes
 /// ```
 struct OutputRecord: Sendable {
@@ -37,15 +37,19 @@ struct OutputRecord: Sendable {
         try all(in: store, under: prefix)
     }
 
-    static func earlierArchives(in store: any Store) throws(StoreError) -> [String: OutputRecord] {
+    static func ofEarlierPasses(in store: any Store) throws(StoreError) -> [String: OutputRecord] {
         try all(in: store, under: earlierPrefix)
     }
 
-    /// Keeps what the next pass needs to continue an archive, wherever its parts are by then.
-    static func keepArchives(of store: any Store, _ batch: inout StoreBatch) throws(StoreError) {
+    /// Keeps what the next pass needs to continue an archive or a rotated output, wherever its parts are by
+    /// then. Only an archive is remembered through passes without it, since dated names would pile up.
+    static func keepForNextPass(of store: any Store, _ batch: inout StoreBatch) throws(StoreError) {
         let parts = try parts(in: store)
-        let records = try earlierArchives(in: store).merging(try all(in: store)) { $1 }
-        for (name, record) in records where record.isArchive {
+        let last = try all(in: store)
+        let records = try ofEarlierPasses(in: store)
+            .filter { $1.isArchive || last.isEmpty || last[$0] != nil }
+            .merging(last) { $1.end == nil ? $0 : $1 }
+        for (name, record) in records where record.isArchive || record.end?.number ?? 0 > 0 {
             batch.put(.meta, Array("\(earlierPrefix)/\(name)".utf8), record.bytes)
             for part in parts[name] ?? [] { put(part, name, &batch) }
         }

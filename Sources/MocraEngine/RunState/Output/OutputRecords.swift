@@ -8,6 +8,7 @@ import Synchronization
 final class OutputRecords: Sendable {
     private let records: Mutex<[String: OutputRecord]>
     private let restartedArchives: [String]
+    private let restartedOutputs: [String]
     private let archives: [WARCSink]
     private let writer: StoreWriter
 
@@ -15,6 +16,7 @@ final class OutputRecords: Sendable {
     init(_ check: OutputCheck, _ writer: StoreWriter) {
         records = Mutex(check.records)
         restartedArchives = check.restartedArchives
+        restartedOutputs = check.restartedOutputs
         archives = check.sinks.compactMap { $0.sink as? WARCSink }
         self.writer = writer
         var batch = check.changes
@@ -79,7 +81,13 @@ final class OutputRecords: Sendable {
                 cause: "it is too large to sort during a stop, and replay tools need it sorted",
                 remedy: "resume the crawl until it ends, or run `LC_ALL=C sort -o FILE FILE` on it")
         }
-        return unsorted + incompleteOutputs(counters)
+        let restarted = restartedOutputs.map {
+            CrawlWarning(
+                code: CrawlWarning.outputRestartedCode, subject: SinkNames.subject(of: $0),
+                cause: "its file was moved away or emptied, so it starts again without the earlier items",
+                remedy: "read it together with the earlier file; without that, crawl again")
+        }
+        return unsorted + restarted + incompleteOutputs(counters)
     }
 
     private func incompleteOutputs(_ counters: RunCounters) -> [CrawlWarning] {
@@ -104,7 +112,7 @@ final class OutputRecords: Sendable {
                     cause:
                         "it lacks the \(record.isArchive ? "pages" : "items") from while it was not one of"
                         + " this crawl's outputs",
-                    remedy: "read it together with the other outputs, or crawl again with all of them"
+                    remedy: CrawlWarning.otherOutputsRemedy
                         + (mayBeUnfinished ? "; after a crash, first resume with it to finish its file" : ""))
             }
     }
@@ -112,4 +120,25 @@ final class OutputRecords: Sendable {
 
 extension CrawlWarning {
     static let outputIncompleteCode: String = "output_incomplete"
+    package static let outputRestartedCode: String = "output_restarted"
+    fileprivate static let otherOutputsRemedy: String =
+        "read it together with the other outputs, or crawl again with all of them"
+}
+
+extension RunProgress {
+    /// Gives all outputs that were added or left out one line. A dated `-o` adds one with every resume.
+    package mutating func joinIncompleteOutputs() {
+        var all = counters.warnings.remove(code: CrawlWarning.outputIncompleteCode)
+        let first = all.partition { $0.remedy.hasPrefix(CrawlWarning.otherOutputsRemedy) }
+        let joined = all[first...].sorted { $0.subject > $1.subject }
+        if joined.count > 1 {
+            all.removeSubrange(first...)
+            all.append(
+                CrawlWarning(
+                    code: CrawlWarning.outputIncompleteCode, count: joined.count, example: joined[0].subject,
+                    cause: "each of these outputs has only a part of the crawl",
+                    remedy: "read them together; --json lists what each one lacks"))
+        }
+        counters.warnings.add(contentsOf: all)
+    }
 }

@@ -19,7 +19,7 @@ public enum CrawlHistory {
             if let last { batch.deleteRange(table, from: [], below: last + [0]) }
         }
         if let format = try store.value(.meta, StoreFormat.key) { batch.put(.meta, StoreFormat.key, format) }
-        try OutputRecord.keepArchives(of: store, &batch)
+        try OutputRecord.keepForNextPass(of: store, &batch)
         try store.write(batch, durably: true)
     }
 

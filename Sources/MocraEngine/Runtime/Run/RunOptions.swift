@@ -59,7 +59,7 @@ public struct RunOptions: Sendable, Equatable {
     package var onOutputsRefused: (@Sendable () -> Void)?
     /// Gets a line now and then during long work before the first fetch, such as a migration.
     package var onStartProgress: (@Sendable (String) -> Void)?
-    /// Further directories whose disks `store.disk_reserve` covers.
+    /// The directories that get a file for each page. `store.disk_reserve` covers their disks too.
     package var outputDirectories: [String] = []
     /// Whether a failure that our own network may have caused waits for a check, and then for recovery.
     package var waitsForOutages: Bool = true

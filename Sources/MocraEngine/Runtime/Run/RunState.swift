@@ -150,7 +150,7 @@ struct RunStateOpener {
             throw .store(error)
         }
         do throws(EngineError) {
-            try check.run()
+            try check.run(restarts: configuration.store.restartsOutputs)
         } catch {
             options.onOutputsRefused?()
             throw error

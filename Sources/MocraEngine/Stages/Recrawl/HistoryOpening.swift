@@ -8,6 +8,8 @@ struct HistoryOpening {
     private let options: RunOptions
     private let configuration: EngineConfiguration
     private(set) var warnings: [CrawlWarning] = []
+    /// These apply once a page was not modified, since any other page gets its file again.
+    private(set) var lostFiles: [CrawlWarning] = []
 
     init(
         _ context: RunContext, _ durable: DurableRun, _ options: RunOptions,
@@ -98,7 +100,7 @@ struct HistoryOpening {
         return pass
     }
 
-    /// Warns about each upsert table that lacks the items of earlier passes.
+    /// Warns about each upsert table or directory that lacks the items of earlier passes.
     private mutating func coverage(
         of module: CompiledModule, _ reader: HistoryReader, _ header: HistoryHeader, isFirst: Bool,
         isResumed: Bool
@@ -120,6 +122,16 @@ struct HistoryOpening {
                         cause: "the table has missed earlier passes, and this one writes only changes",
                         remedy: "run one pass with --write-unchanged, or a module's write_unchanged"))
             }
+        }
+        for directory in options.outputDirectories where !isFirst {
+            let names = (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []
+            if names.allSatisfy({ $0.hasPrefix(".") || $0 == "lost+found" }) { row.lacksFiles = true }
+            guard row.lacksFiles else { continue }
+            lostFiles.append(
+                CrawlWarning(
+                    code: CrawlWarning.outputIncompleteCode, subject: directory,
+                    cause: "the files of earlier passes are gone, and pages that were not modified get none",
+                    remedy: "run one pass with --write-unchanged"))
         }
         return row
     }

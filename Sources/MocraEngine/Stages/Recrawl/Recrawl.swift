@@ -25,6 +25,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
     private let counts: Mutex<[Int: ChangeCounts]>
     private let replayed: [ReplayedLinks]
     private let openingWarnings: [CrawlWarning]
+    private let lostFiles: [CrawlWarning]
     /// The warnings of the latest sweep, by module and stage.
     private let sweepWarnings = Mutex<[Int: [SweepOrder.Stage: [CrawlWarning]]]>([:])
 
@@ -41,19 +42,20 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
             var opening = HistoryOpening(context, durable, options, configuration)
             var passes: [HistoryPass?] = []
             for module in context.modules { passes.append(try await opening.pass(of: module)) }
-            return Recrawl(passes, try opening.counts(), opening.warnings, context, durable, options.history)
+            return Recrawl(passes, try opening.counts(), opening, context, durable, options.history)
         } catch {
             throw .store(error)
         }
     }
 
     private init(
-        _ passes: [HistoryPass?], _ counts: [Int: ChangeCounts], _ warnings: [CrawlWarning],
+        _ passes: [HistoryPass?], _ counts: [Int: ChangeCounts], _ opening: HistoryOpening,
         _ context: RunContext, _ durable: DurableRun, _ options: HistoryOptions
     ) {
         self.passes = passes
         self.durable = durable
-        openingWarnings = warnings
+        openingWarnings = opening.warnings
+        lostFiles = opening.lostFiles
         run = context.run
         routing = context.routing
         coordinator = context.coordinator
@@ -265,6 +267,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
         total.overdue = max(0, min(total.overdue, progress.ledger.queued + progress.ledger.leased))
         progress.changes = total
         progress.counters.warnings.add(contentsOf: openingWarnings)
+        if total.notModified > 0 { progress.counters.warnings.add(contentsOf: lostFiles) }
         progress.counters.warnings.add(
             contentsOf: sweepWarnings.withLock { $0.values.flatMap { $0.values.joined() } })
     }
@@ -287,6 +290,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
             row.isBehind = coordinator.stopCause != nil
             if pass.module.changes?.writesUnchanged == true, !row.isBehind || pass.revisits != nil {
                 row.tables = durable.outbox.upsertTables.map(CoverageRow.name)
+                row.lacksFiles = false
             }
             changes.put(HistoryKeys.table, pass.keys.coverage, row.bytes)
         }
