@@ -22,9 +22,7 @@ import MocraFastPath
         try snapshot.checkIsOutside(FilePaths.folder(of: path))
         do throws(StoreError) {
             let summary = try Backup.write(snapshot, to: BackupArchive(partial), onProgress: onProgress)
-            guard unsafe rename(partial, path) == 0 else {
-                throw StoreError(errno: errno, path: path, what: "cannot be written")
-            }
+            try StoreError.writing(path) { try DurableFile.move(partial, to: path) }
             return summary
         } catch {
             unsafe unlink(partial)
@@ -41,6 +39,7 @@ import MocraFastPath
         let archive = try BackupArchive(path)
         for file in files { try archive.add(file.name, file.bytes) }
         try archive.end()
+        try StoreError.writing(path) { try DurableFile.syncDirectory(FilePaths.folder(of: path)) }
     }
 
     init(_ path: String) throws(StoreError) {

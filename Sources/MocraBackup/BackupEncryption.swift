@@ -43,7 +43,7 @@ struct BackupEncryption {
     func restoreReadable(_ names: [String], in directory: String) throws(StoreError) {
         for name in names where name.hasPrefix(folder + "/") {
             let (source, target) = (directory + "/" + name, directory + name.dropFirst(folder.count))
-            try FileReplacement.unseal(source)
+            try DurableFile.unseal(source)
             try StoreDirectory(FilePaths.folder(of: target)).make()
             guard unsafe rename(source, target) == 0 else {
                 throw StoreError(errno: errno, path: target, what: "cannot be written")

@@ -41,8 +41,10 @@ package final class BackupFolder: BackupWriter {
             try? FileManager.default.removeItem(atPath: partial)
             throw error
         }
-        guard unsafe rename(partial, destination + "/" + name) == 0 else {
-            throw StoreError(errno: errno, path: destination, what: "cannot be written")
+        // Older backups may go only once this one would survive a power cut.
+        try StoreError.writing(destination) {
+            try DurableFile.syncTree(partial, withFiles: false)
+            try DurableFile.move(partial, to: destination + "/" + name)
         }
         guard policy.keep != nil || policy.deletesOthers else { return (name, summary) }
         var retention = BackupRetention(
@@ -91,6 +93,7 @@ package final class BackupFolder: BackupWriter {
         // The checksum file goes first, so that an interrupted deletion never looks like a complete backup.
         for name in expired {
             unsafe unlink("\(destination)/\(name)/\(Backup.sumsName)")
+            try? DurableFile.syncDirectory("\(destination)/\(name)")
         }
         for name in try named(in: destination) where !isWhole("\(destination)/\(name)") {
             // What cannot be removed now is tried again with the next backup.
@@ -120,11 +123,13 @@ package final class BackupFolder: BackupWriter {
         {
             return sum
         }
-        let copy = try NewFile(partial + "/" + file.name, mode: file.mode)
-        try pieces { piece throws(StoreError) in try copy.write(piece) }
         // A recently modified file can change again without a new mtime. Backdating the copy keeps the next
         // backup from reusing it.
-        try copy.finish(modifiedS: file.modifiedS - (file.isSettled ? 0 : 2))
+        let modifiedS = file.modifiedS - (file.isSettled ? 0 : 2)
+        try DurableFile.copy(to: partial + "/" + file.name, mode: file.mode, modifiedS: modifiedS) {
+            copy throws(StoreError) in
+            try pieces { piece throws(StoreError) in try copy.write(piece) }
+        }
         return nil
     }
 
@@ -135,9 +140,9 @@ package final class BackupFolder: BackupWriter {
     }
 
     func finish(_ sums: [UInt8]) throws(StoreError) {
-        let list = try NewFile(partial + "/" + Backup.sumsName, mode: 0o600)
-        try list.write(sums.span)
-        try list.finish()
+        try DurableFile.copy(to: partial + "/" + Backup.sumsName, mode: 0o600) { list throws(StoreError) in
+            try list.write(sums.span)
+        }
     }
 
     /// Restores a backup to a new directory. If `path` holds several backups, restores the newest.

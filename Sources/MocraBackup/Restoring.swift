@@ -42,15 +42,15 @@ struct Restoring: ~Copyable {
         if parts.count > 1 {
             try StoreDirectory(partial + "/" + parts.dropLast().joined(separator: "/")).make()
         }
-        let file = try NewFile(partial + "/" + name, mode: mode)
         var hasher = ContentHasher()
         var byteCount = 0
-        try pieces { piece throws(StoreError) in
-            hasher.update(piece)
-            byteCount += piece.count
-            try file.write(piece)
+        try DurableFile.copy(to: partial + "/" + name, mode: mode) { file throws(StoreError) in
+            try pieces { piece throws(StoreError) in
+                hasher.update(piece)
+                byteCount += piece.count
+                try file.write(piece)
+            }
         }
-        try file.finish()
         guard name != Backup.sumsName else { return }
         // The keyring is a backup's first file, so a missing key is reported before the rest is downloaded.
         if name == Keyring.fileName, let keyring = try Keyring.read(in: partial) {
@@ -91,10 +91,10 @@ struct Restoring: ~Copyable {
         try DirectoryRuns(in: partial).markRestored()
         keepOwner()
         let moves = isInside ? try StoreDirectory(partial).names().map { ("/" + $0, "/" + $0) } : [("", "")]
-        for (from, to) in moves {
-            guard unsafe rename(partial + from, target + to) == 0 else {
-                throw StoreError(errno: errno, path: target, what: "cannot be written")
-            }
+        try StoreError.writing(target) { [partial, target] in
+            // The steps above have added files, and changed owners.
+            try DurableFile.syncTree(partial, withFiles: true)
+            for (from, to) in moves { try DurableFile.move(partial + from, to: target + to) }
         }
         if isInside { giveUp() }
         return summary

@@ -66,18 +66,10 @@ package struct RunShards {
         guard summary != Summary(shard: shard) else {
             throw .io(path: store.path, reason: "shard \(shard) has no URLs: see `mocra shard ls`")
         }
-        let file = try NewFile(path, mode: 0o600)
-        do throws(StoreError) {
+        try StoreError.writing(path) {
+            let file = try DurableFile(creating: path)
             _ = try encode(shard) { piece throws(StoreError) in try file.write(piece.span) }
-            try file.finish()
-            do throws(SmallFile.Failure) {
-                try SmallFile.syncDirectory(FilePaths.folder(of: path))
-            } catch {
-                throw StoreError(errno: error.code, path: path, what: "cannot be written")
-            }
-        } catch {
-            unsafe unlink(path)
-            throw error
+            try file.publish(as: path)
         }
         return summary
     }

@@ -99,43 +99,20 @@ struct SnapshotFile {
     }
 }
 
-/// A new file that is written sequentially.
-struct NewFile: ~Copyable {
-    private let path: String
-    private let descriptor: Int32
-
-    /// Errors: the file already exists, or cannot be created.
-    init(_ path: String, mode: mode_t) throws(StoreError) {
-        self.path = path
-        // The owner always gets read and write access, so that a restored crawl can resume with the file.
-        descriptor = unsafe open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode & 0o777 | 0o600)
-        guard descriptor >= 0 else { throw StoreError(errno: errno, path: path, what: "cannot be written") }
-    }
-
-    deinit { close(descriptor) }
-
-    func write(_ piece: Span<UInt8>) throws(StoreError) {
-        var written = 0
-        while written < piece.count {
-            let count = unsafe piece.extracting(written...).withUnsafeBytes {
-                unsafe Glibc.write(descriptor, $0.baseAddress, $0.count)
+extension DurableFile {
+    /// Writes one file of a backup or a restore. Its name is durable after `syncTree`.
+    static func copy(
+        to path: String, mode: mode_t, modifiedS: Int? = nil, _ fill: (DurableFile) throws(StoreError) -> Void
+    ) throws(StoreError) {
+        try StoreError.writing(path) {
+            // The owner always gets read and write access, so that a restored crawl can resume with the file.
+            let new = try DurableFile(creating: path, mode: mode & 0o777 | 0o600)
+            try fill(new)
+            if let modifiedS {
+                let time = timespec(tv_sec: modifiedS, tv_nsec: 0)
+                guard unsafe futimens(new.file.number, [time, time]) == 0 else { throw Failure(errno) }
             }
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else { throw failure(count < 0 ? errno : EIO) }
-            written += count
+            try new.keep()
         }
-    }
-
-    /// Sets the modification time, if one is given, and syncs the file to disk.
-    func finish(modifiedS: Int? = nil) throws(StoreError) {
-        if let modifiedS {
-            let time = timespec(tv_sec: modifiedS, tv_nsec: 0)
-            guard unsafe futimens(descriptor, [time, time]) == 0 else { throw failure(errno) }
-        }
-        guard fsync(descriptor) == 0 else { throw failure(errno) }
-    }
-
-    private func failure(_ code: Int32) -> StoreError {
-        StoreError(errno: code, path: path, what: "cannot be written")
     }
 }

@@ -116,7 +116,6 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     ) throws -> (Engine, RunOptions, CrawlPlan, CrawlState?) {
         var list = try StartList(
             urls: urls, from: seeds.from, isList: seeds.list, isPersistent: !storage.noState)
-        let named = list.seeds
         var (plan, state, goesOn) = try openState(list, held: held)
         let suffixes = try state?.chooseSuffixList(isResumed: goesOn)
         plan = plan.datingOutputs()
@@ -128,7 +127,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         let added = try state?.adoptAddedSeeds(into: &plan, isResumed: goesOn, isFresh: storage.fresh)
         let engine: Engine
         // The last process may have died after it recorded a list, but before its store knew of it.
-        let hasSeeds = !named.isEmpty || seeds.sitemap || plan.seedFiles != nil
+        let hasSeeds = !list.seeds.isEmpty || seeds.sitemap || plan.seedFiles != nil
         var options = RunOptions(maxTimeMs: try maxTimeMs(), startsAgain: goesOn && hasSeeds)
         options.history.confirmsRemovals = changeOptions.confirmRemovals
         options.history.adoptsRows = changeOptions.adoptRows

@@ -5,12 +5,12 @@ internal import MocraEngine
 extension CrawlPlan {
     /// The content of a plan's file, which may be encrypted. Nil if there is none.
     static func stored(at path: String) throws(ExitError) -> Data? {
-        do throws(SmallFile.Failure) {
+        do throws(FileDescriptor.Failure) {
             return Data(try SmallFile.read(path, bytesMax: .max))
         } catch {
             if error.code == ENOENT || error.code == ENOTDIR { return nil }
             let reason = "\(path) cannot be read (\(error.reason)): restore it, or start again with --fresh"
-            throw ExitError(ExitError.disk, error.cause?.description ?? reason)
+            throw ExitError(ExitError.disk, error.cause == nil ? reason : error.reason)
         }
     }
 

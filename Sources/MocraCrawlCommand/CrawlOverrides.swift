@@ -20,7 +20,7 @@ package struct CrawlOverrides: Sendable {
     }
 
     package func read() throws -> [String: HostOrder] {
-        guard let bytes = try Self.access({ () throws(StoreError) in try OwnedFile.read(path) }) else {
+        guard let bytes = try Self.access({ () throws(StoreError) in try SmallFile.load(path) }) else {
             return [:]
         }
         let decoder = JSONDecoder()
@@ -46,7 +46,7 @@ package struct CrawlOverrides: Sendable {
         let encoder = JSONEncoder()
         (encoder.keyEncodingStrategy, encoder.outputFormatting) = (.convertToSnakeCase, .sortedKeys)
         let bytes = Array(try encoder.encode(orders.filter { !$0.value.isEmpty(at: .now()) }))
-        try Self.access { () throws(StoreError) in try OwnedFile.replace(path, bytes) }
+        try Self.access { () throws(StoreError) in try DurableFile.save(path, bytes) }
     }
 
     /// Passes each change to the engine, until the task is cancelled.

@@ -45,11 +45,12 @@ package final class CrawlState {
     /// Creates the directory if necessary, and locks it.
     package init(_ path: String) throws {
         self.path = path
-        let failure = Self.makeDirectory(path)
-        guard failure == 0 else {
+        do throws(FileDescriptor.Failure) {
+            try DurableFile.makeDirectories(path, mode: 0o700, parentMode: 0o700)
+        } catch {
             throw ExitError(
                 ExitError.disk,
-                "\(path) cannot be created (\(unsafe String(cString: strerror(failure)))): choose another"
+                "\(path) cannot be created (\(error.reason)): choose another"
                     + " with --state DIR, or use --no-state")
         }
         lock = unsafe open(path + "/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
@@ -164,7 +165,7 @@ package final class CrawlState {
         plan.checksum = nil
         do {
             plan.checksum = Self.checksum(of: try Self.encoded(plan))
-            try SmallFile.replace(planPath, Array(try Self.encoded(plan)))
+            try DurableFile.replace(planPath, Array(try Self.encoded(plan)))
         } catch {
             throw ExitError(
                 ExitError.disk,
@@ -238,28 +239,12 @@ package final class CrawlState {
         }
     }
 
-    /// Creates a directory and its parents. Returns 0 or an errno.
-    private static func makeDirectory(_ path: String) -> Int32 {
-        if unsafe mkdir(path, 0o700) == 0 { return 0 }
-        let failure = errno
-        if failure == EEXIST {
-            var status = stat()
-            guard unsafe stat(path, &status) == 0 else { return errno }
-            return status.st_mode & S_IFMT == S_IFDIR ? 0 : ENOTDIR
-        }
-        let above = (path as NSString).deletingLastPathComponent
-        guard failure == ENOENT, !above.isEmpty, above != path else { return failure }
-        let failureAbove = makeDirectory(above)
-        if failureAbove != 0 { return failureAbove }
-        return unsafe mkdir(path, 0o700) == 0 || errno == EEXIST ? 0 : errno
-    }
-
     private var planPath: String { Self.planPath(in: path) }
 
     private static func planPath(in path: String) -> String { path + "/crawl.json" }
 
     private static func reason(_ error: any Error) -> String {
-        if let failure = error as? SmallFile.Failure { return failure.reason }
+        if let failure = error as? FileDescriptor.Failure { return failure.reason }
         return (error as NSError).localizedDescription.trimmingCharacters(in: CharacterSet(charactersIn: "."))
     }
 }

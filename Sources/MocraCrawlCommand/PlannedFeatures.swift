@@ -56,7 +56,7 @@ extension CrawlPlan {
                 continue
             }
             do throws(FileDescriptor.Failure) {
-                try FileWriter.makeDirectories(path)
+                try DurableFile.makeDirectories(path)
                 guard unsafe access(path, W_OK) == 0 else { throw FileDescriptor.Failure(errno) }
             } catch {
                 throw ExitError(ExitError.disk, "\(flag): \(path) cannot be written (\(error.reason))")

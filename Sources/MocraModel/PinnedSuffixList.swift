@@ -22,7 +22,7 @@ package struct PinnedSuffixList: Sendable {
         let isScheduled = parts.dropLast().suffix(2) == ["runs", "crawl"]
         let schedule = isScheduled ? FilePaths.resolved(directory + "/../../..") : nil
         path = "\(RunDirectory(directory).nodeDirectory ?? schedule ?? directory)/\(Self.fileName)"
-        stored = try OwnedFile.read(path)
+        stored = try SmallFile.load(path)
         text = stored
     }
 
@@ -61,7 +61,7 @@ package struct PinnedSuffixList: Sendable {
     /// Stores the chosen list. Call it before the run writes its first row.
     package func save() throws(StoreError) {
         guard text != stored else { return }
-        if let text { return try OwnedFile.replace(path, text) }
+        if let text { return try DurableFile.save(path, text) }
         guard unsafe unlink(path) == 0 || errno == ENOENT else {
             throw StoreError(errno: errno, path: path, what: "cannot be deleted")
         }

@@ -104,11 +104,11 @@ public final class NodeService: Service {
         let lock: Int32
         do throws(StoreError) {
             try DataDirectory.make(path)
-            lock = try OwnedFile.lockDirectory(path)
+            lock = try StoreDirectory(path).lock()
         } catch {
             throw NodeError.store(error)
         }
-        defer { OwnedFile.unlockDirectory(lock) }
+        defer { StoreDirectory.unlock(lock) }
         for warning in try NodeValidation.checkFiles(of: name, setup) { log.logger.warning("\(warning)") }
         let runtime: CrawlRuntime
         do throws(StoreError) {

@@ -23,7 +23,7 @@ final class BatchCuts: Sendable {
     init(path: String) throws(SinkError) {
         self.path = path
         var counts: [String: Int] = [:]
-        do throws(SmallFile.Failure) {
+        do throws(FileDescriptor.Failure) {
             let text = String(decoding: try SmallFile.read(path), as: UTF8.self)
             for line in text.split(separator: "\n") {
                 let words = line.split(separator: " ")

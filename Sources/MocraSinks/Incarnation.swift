@@ -31,7 +31,7 @@ package struct Incarnation: Codable, Sendable {
     /// Nil if the directory has no such file.
     package init?(in directory: String, file: String = Incarnation.fileName) throws(StoreError) {
         let path = directory + "/" + file
-        guard let bytes = try OwnedFile.read(path) else { return nil }
+        guard let bytes = try SmallFile.load(path) else { return nil }
         guard let stored = try? JSONDecoder().decode(Incarnation.self, from: Data(bytes)),
             stored.id.count == Self.digits, stored.id.allSatisfy(\.isHexDigit)
         else { throw .io(path: path, reason: "it is damaged: restore the backup again") }
@@ -41,7 +41,7 @@ package struct Incarnation: Codable, Sendable {
 
     package func write(to path: String) throws(StoreError) {
         guard let json = try? JSONEncoder().encode(self) else { preconditionFailure("it always encodes") }
-        try OwnedFile.replace(path, Array(json) + [UInt8(ascii: "\n")])
+        try DurableFile.save(path, Array(json) + [UInt8(ascii: "\n")])
     }
 
     // MARK: Output files
@@ -73,11 +73,11 @@ package struct Incarnation: Codable, Sendable {
     /// The directory's identity, which the first call creates.
     package static func identity(of directory: String) throws(StoreError) -> String {
         let path = directory + "/" + identityFileName
-        if let bytes = try OwnedFile.read(path) {
+        if let bytes = try SmallFile.load(path) {
             return String(decoding: bytes.prefix { $0 != UInt8(ascii: "\n") }, as: UTF8.self)
         }
         let id = randomID()
-        try OwnedFile.replace(path, Array("\(id)\n".utf8))
+        try DurableFile.save(path, Array("\(id)\n".utf8))
         // Root may back up the directory of a service, which must be able to read the file too.
         var status = stat()
         if unsafe stat(directory, &status) == 0 { _ = unsafe chown(path, status.st_uid, status.st_gid) }

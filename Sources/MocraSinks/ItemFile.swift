@@ -146,7 +146,8 @@ final class ItemFile: Sendable {
             guard !state.hasFailed else { return try finishFile(&state, isDurable: false) }
             try begin(&state)
             if !state.commits, files.endPart() { try rotateWithoutCommit(&state) }
-            try finishFile(&state, isDurable: false)
+            // An array's closing bracket follows the last commit.
+            try finishFile(&state, isDurable: state.commits && options.isArray)
             try files.close()
         }
     }

@@ -33,6 +33,7 @@ public final class JSONLinesFile: Sendable {
         var failure: SinkError?
         /// The bytes that `endDigest` covers. Nil until it is first called.
         var lastBytes: [UInt8]?
+        var isNameDurable: Bool = false
         var watch: FileWatch?
     }
 
@@ -156,8 +157,10 @@ public final class JSONLinesFile: Sendable {
             try drain(&state)
             try check(&state)
             guard isRegular else { return nil }
-            guard state.isUntouched || fdatasync(state.descriptor) == 0 else {
-                let failure = Self.error(errno, path: path)
+            do throws(FileDescriptor.Failure) {
+                if !state.isUntouched { try sync(&state) }
+            } catch {
+                let failure = Self.error(error.code, path: path)
                 state.failure = failure
                 throw failure
             }
@@ -213,6 +216,12 @@ public final class JSONLinesFile: Sendable {
     }
 
     // MARK: System calls
+
+    private func sync(_ state: inout State) throws(FileDescriptor.Failure) {
+        guard fdatasync(state.descriptor) == 0 else { throw FileDescriptor.Failure(errno) }
+        guard !exchange(&state.isNameDurable, with: true), let name = FilePaths.resolved(path) else { return }
+        try DurableFile.syncDirectory(FilePaths.folder(of: name))
+    }
 
     private func check(_ state: inout State) throws(SinkError) {
         do throws(SinkError) {

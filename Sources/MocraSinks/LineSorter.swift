@@ -85,8 +85,10 @@ struct LineSorter {
             unsafe unlink(sorted)
             sorted = path + ".merged"
         }
-        guard unsafe rename(sorted, path) == 0 else {
-            throw .cannotWrite(path: path, reason: JSONLinesFile.reason(errno))
+        do throws(FileDescriptor.Failure) {
+            try DurableFile.move(sorted, to: path)
+        } catch {
+            throw JSONLinesFile.error(error.code, path: path)
         }
     }
 

@@ -54,8 +54,8 @@ package final class RefusedItems: Sendable {
         guard let path else { throw .refused(place: place, reason: reason) }
         observer.callback?(item.json)
         if state.withLock({ $0.restored.contains(Self.hash(item.identity)) }) { return }
-        do throws(SmallFile.Failure) {
-            try SmallFile.append(item.json + [UInt8(ascii: "\n")], to: path)
+        do throws(FileDescriptor.Failure) {
+            try DurableFile.append(item.json + [UInt8(ascii: "\n")], to: path)
         } catch {
             throw .cannotWrite(path: path, reason: error.reason)
         }
@@ -91,7 +91,7 @@ package final class RefusedItems: Sendable {
         }
         guard let file = unsafe fopen(path, "re") else {
             if errno == ENOENT { return }
-            throw .cannotOpen(path: path, reason: SmallFile.Failure(code: errno).reason)
+            throw .cannotOpen(path: path, reason: FileDescriptor.Failure(errno).reason)
         }
         var line: UnsafeMutablePointer<CChar>?
         var capacity = 0

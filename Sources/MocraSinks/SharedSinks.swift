@@ -73,6 +73,8 @@ private actor SinkQueue {
 
     /// How long items gather after a commit.
     private static let gather: Duration = .milliseconds(100)
+    /// No file is this long, so `resume` warns and appends.
+    private static let lostPosition: UInt64 = 1 << 40 - 1
 
     nonisolated let sink: any Sink
     nonisolated let name: String
@@ -98,7 +100,7 @@ private actor SinkQueue {
         }
         let text: [UInt8]?
         do throws(StoreError) {
-            text = try OwnedFile.read(positionPath)
+            text = try SmallFile.load(positionPath)
         } catch {
             throw .cannotOpen(path: positionPath, reason: "\(error)")
         }
@@ -151,6 +153,10 @@ private actor SinkQueue {
                 }
             } catch {
                 (result, failure) = (error, error)
+                // Reopening must not cut a file that has taken the name.
+                if sink is any FileSink, case .refused(_, SinkError.disturbedReason) = error {
+                    try? store(Self.lostPosition)
+                }
             }
             isDelivering = false
             for (_, waiter) in group { waiter.yield(result) }
@@ -169,12 +175,12 @@ private actor SinkQueue {
     private func store(_ position: UInt64) throws(SinkError) {
         let digits = Array("\(position)".utf8)
         let text = [UInt8](repeating: UInt8(ascii: "0"), count: 20 - digits.count) + digits
-        do throws(StoreError) {
-            if hasPaddedPosition { return try OwnedFile.overwrite(positionPath, text) }
-            try OwnedFile.replace(positionPath, text)
+        do throws(FileDescriptor.Failure) {
+            if hasPaddedPosition { return try DurableFile.overwrite(positionPath, text) }
+            try DurableFile.replace(positionPath, text)
             hasPaddedPosition = true
         } catch {
-            throw .cannotWrite(path: positionPath, reason: "\(error)")
+            throw .cannotWrite(path: positionPath, reason: error.reason)
         }
     }
 }

@@ -132,8 +132,8 @@ package struct RunDirectory: Sendable {
         guard isLinked || errno == EEXIST else {
             throw StoreError(errno: errno, path: storePath, what: "cannot be created")
         }
-        do throws(SmallFile.Failure) {
-            try SmallFile.replace(recordPath, record, durably: !isLinked && hasOwnStore)
+        do throws(FileDescriptor.Failure) {
+            try DurableFile.replace(recordPath, record, durably: !isLinked && hasOwnStore)
         } catch {
             throw StoreError(errno: error.code, path: recordPath, what: "cannot be written")
         }

@@ -83,7 +83,7 @@ package final class RunRecordWriter: Sendable {
                 guard run.hasOwnStore else { continue }
                 try run.refuseCopy(of: store)
                 // Version 0.1.0 can still run such a run, and then changes only the file.
-                guard let record = try OwnedFile.read(run.recordPath), record != stored,
+                guard let record = try SmallFile.load(run.recordPath), record != stored,
                     (try? check(run.recordPath, record)) != nil
                 else { continue }
                 batch.put(.meta, SharedStore.recordKey(id), record)
@@ -93,7 +93,7 @@ package final class RunRecordWriter: Sendable {
                 if run.hasOwnStore { try run.refuseCopy(of: store) }
                 continue
             }
-            guard let record = try OwnedFile.read(run.recordPath) else { continue }
+            guard let record = try SmallFile.load(run.recordPath) else { continue }
             if let original = run.originalID {
                 onFileError(.io(path: run.path, reason: "ignored, because it is a copy of run \(original)"))
                 continue
@@ -212,8 +212,8 @@ package final class RunRecordWriter: Sendable {
 
     private func syncRuns() -> StoreError? {
         let path = dataDirectory + "/runs"
-        do throws(SmallFile.Failure) {
-            try SmallFile.syncDirectory(path)
+        do throws(FileDescriptor.Failure) {
+            try DurableFile.syncDirectory(path)
             return nil
         } catch {
             return StoreError(errno: error.code, path: path, what: "cannot be written")

@@ -24,29 +24,13 @@ package struct StoreDirectory {
     /// - Parameter isPrivate: Whether only the owner may enter a new directory. Those above it stay open.
     package func make(isPrivate: Bool = false) throws(StoreError) {
         if let reason = FilePaths.refusal(of: path) { throw .io(path: Redaction.text(path), reason: reason) }
-        var missing: [String] = []
-        var above = path
-        var status = stat()
-        while unsafe stat(above, &status) != 0 {
-            guard errno == ENOENT else { throw failure(errno, "cannot be accessed") }
-            missing.append(above)
-            above = Self.parent(of: above)
-        }
-        guard status.st_mode & S_IFMT == S_IFDIR else {
-            throw .io(path: above, reason: "is a file, not a directory: choose another path")
-        }
-        for directory in missing.reversed() {
-            guard
-                unsafe mkdir(directory, isPrivate && directory == path ? 0o700 : 0o755) == 0
-                    || errno == EEXIST
-            else {
-                throw failure(errno, "cannot be created")
+        do throws(FileDescriptor.Failure) {
+            try DurableFile.makeDirectories(path, mode: isPrivate ? 0o700 : 0o755, parentMode: 0o755)
+        } catch {
+            guard error.code == ENOTDIR, unsafe access(path, F_OK) == 0 else {
+                throw failure(error.code, "cannot be created")
             }
-            // Sync the parent, so that the new entry survives a power cut.
-            let parent = unsafe open(Self.parent(of: directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-            guard parent >= 0 else { throw failure(errno, "cannot be created") }
-            defer { close(parent) }
-            guard fsync(parent) == 0 else { throw failure(errno, "cannot be created") }
+            throw .io(path: path, reason: "is a file, not a directory: choose another path")
         }
     }
 
@@ -164,12 +148,5 @@ package struct StoreDirectory {
 
     private static func isNumbered(_ name: String, _ suffix: String) -> Bool {
         name.hasSuffix(suffix) && name.dropLast(suffix.count).allSatisfy { "0"..."9" ~= $0 }
-    }
-
-    private static func parent(of path: String) -> String {
-        var bytes = Array(path.utf8)
-        while bytes.count > 1, bytes.last == UInt8(ascii: "/") { bytes.removeLast() }
-        guard let slash = bytes.lastIndex(of: UInt8(ascii: "/")) else { return "." }
-        return slash == 0 ? "/" : String(decoding: bytes[..<slash], as: UTF8.self)
     }
 }

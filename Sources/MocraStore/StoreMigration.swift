@@ -53,8 +53,8 @@ package struct StoreMigration {
         guard unsafe rename(run.storePath, retired) == 0,
             unsafe symlink(RunDirectory.linkTarget(in: dataDirectory), run.storePath) == 0
         else { throw StoreError(errno: errno, path: run.storePath, what: "cannot be replaced") }
-        do throws(SmallFile.Failure) {
-            try SmallFile.syncDirectory(run.path)
+        do throws(FileDescriptor.Failure) {
+            try DurableFile.syncDirectory(run.path)
         } catch {
             throw StoreError(errno: error.code, path: run.path, what: "cannot be written")
         }

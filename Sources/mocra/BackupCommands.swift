@@ -303,16 +303,11 @@ struct RestoreCommand: ParsableCommand {
             for name in try files.contentsOfDirectory(atPath: source) {
                 try files.copyItem(atPath: "\(source)/\(name)", toPath: "\(target)/\(name)")
             }
-            for name in try files.subpathsOfDirectory(atPath: target) + ["."] where name != "lost+found" {
-                let descriptor = unsafe open("\(target)/\(name)", O_RDONLY | O_CLOEXEC)
-                defer { close(descriptor) }
-                guard fsync(descriptor) == 0 else { throw POSIXError(.EIO) }
-            }
+            try DurableFile.syncTree(target, withFiles: true)
             try files.removeItem(atPath: source)
         } catch {
-            throw ExitError(
-                ExitError.disk,
-                "--raft-dir: \(source) cannot be moved to \(target): \(error.localizedDescription)")
+            let reason = (error as? FileDescriptor.Failure)?.reason ?? error.localizedDescription
+            throw ExitError(ExitError.disk, "--raft-dir: \(source) cannot be moved to \(target): \(reason)")
         }
     }
 }

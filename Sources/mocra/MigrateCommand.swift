@@ -55,8 +55,8 @@ struct MigrateCommand: AsyncParsableCommand {
     }
 
     private func migrate() async throws {
-        let lock = try OwnedFile.lockDirectory(directory)
-        defer { OwnedFile.unlockDirectory(lock) }
+        let lock = try StoreDirectory(directory).lock()
+        defer { StoreDirectory.unlock(lock) }
         let node = NodeFiles(path: directory)
         if let warning = node.ownerWarning { Terminal.printError("mocra: \(warning)") }
         let store = try SharedStore(dataDirectory: directory)

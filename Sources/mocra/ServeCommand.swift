@@ -118,11 +118,11 @@ struct ScrapeNodeOptions: ParsableArguments {
 
     private static func key(at path: String, in directory: String) throws(ExitError) -> String {
         do {
-            let text = String(decoding: try OwnedFile.read(path) ?? [], as: UTF8.self)
+            let text = String(decoding: try SmallFile.load(path) ?? [], as: UTF8.self)
             if let known = APIKeyFile.lines(text).first?.words.first { return String(known) }
             try DataDirectory.make(directory)
             let key = (0..<40).map { _ in String(Int.random(in: 0..<16), radix: 16) }.joined()
-            try OwnedFile.replace(path, Array("\(key)\n".utf8))
+            try DurableFile.save(path, Array("\(key)\n".utf8))
             return key
         } catch {
             throw ExitError(ExitError.disk, "\(error)")

@@ -205,7 +205,7 @@ struct VerifyCommand: AsyncParsableCommand {
         return ((try? files.contentsOfDirectory(atPath: directory + "/runs")) ?? []).filter { run in
             let place = RunDirectory("\(directory)/runs/\(run)")
             if let shared, place.isShared { return shared.hasStarted(place) }
-            guard let record = (try? OwnedFile.read(place.recordPath)).map({ Data($0) }) else {
+            guard let record = (try? SmallFile.load(place.recordPath)).map({ Data($0) }) else {
                 return false
             }
             let facts = try? JSONSerialization.jsonObject(with: record) as? [String: Any]

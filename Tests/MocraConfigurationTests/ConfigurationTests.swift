@@ -53,6 +53,7 @@ struct ConfigurationTests {
             ("crawler.module_locker_ttl", "60", "s"),
             ("channel_config.capacity", "1024", nil), ("channel_config.backend", "memory", nil),
             ("node.data_dir", "./data", nil), ("store.sync_mode", "fsync", nil),
+            ("store.restart_outputs", "false", nil),
             ("store.block_cache_mb", "128", nil), ("store.wal_bytes_max", "536870912", "bytes"),
             ("store.disk_reserve", "1073741824", "bytes"), ("store.retention.crawl_log", "2592000", "s"),
             ("store.retention.dead_letters", "-", "s"), ("store.retention.runs", "2592000", "s"),

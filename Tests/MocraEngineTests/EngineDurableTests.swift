@@ -330,9 +330,9 @@ struct EngineDeadLetterTests {
                 let board = LeaseBoard(try LeaseFile(path: directory.path + "/leases"), owner: .init())
                 board.set(try #require(board.newSlot()), LeaseMark.request(key).bytes)
                 let marked = try withExtendedLifetime(board) {
-                    try #require(try OwnedFile.read(directory.path + "/leases"))
+                    try #require(try SmallFile.load(directory.path + "/leases"))
                 }
-                try OwnedFile.replace(directory.path + "/leases", marked)
+                try DurableFile.save(directory.path + "/leases", marked)
             }
             let summary = try await run(site, directory.path, maxPages: 1).summary
             #expect(summary.ledger.dead == (death < 3 ? 0 : 1), "after \(death) deaths")

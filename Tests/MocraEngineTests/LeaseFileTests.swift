@@ -13,7 +13,7 @@ struct LeaseFileTests {
 
     /// The file as the next process would find it after a kill.
     private func afterCrash(of name: String) throws -> LeaseFile {
-        try OwnedFile.replace(folder.file(name + "+"), try #require(try OwnedFile.read(folder.file(name))))
+        try DurableFile.save(folder.file(name + "+"), try #require(try SmallFile.load(folder.file(name))))
         return try LeaseFile(path: folder.file(name + "+"))
     }
 
@@ -53,10 +53,10 @@ struct LeaseFileTests {
     func `an earlier version's crash-recovery file is read with its records of work in progress`() throws {
         let board = LeaseBoard(try LeaseFile(path: folder.file("a")), owner: .init())
         board.set(try #require(board.newSlot()), LeaseMark.task(5).bytes)
-        var bytes = try withExtendedLifetime(board) { try #require(try OwnedFile.read(folder.file("a"))) }
+        var bytes = try withExtendedLifetime(board) { try #require(try SmallFile.load(folder.file("a"))) }
         bytes.replaceSubrange(0..<8, with: [3, 0, 0, 0, 0, 0, 0, 0])
         bytes.replaceSubrange(120..<128, with: repeatElement(0, count: 8))
-        try OwnedFile.replace(folder.file("b"), bytes)
+        try DurableFile.save(folder.file("b"), bytes)
         for file in [try LeaseFile(path: folder.file("b")), try afterCrash(of: "b")] {
             #expect(file.remains(of: .init()).epoch == 3 && tasks(file, .init()) == [.task(5)])
         }

@@ -60,7 +60,7 @@ extension TimeZoneRules {
 
     private init(path: String, name: String) throws(TimeZoneError) {
         let bytes: [UInt8]
-        do throws(SmallFile.Failure) {
+        do throws(FileDescriptor.Failure) {
             bytes = try SmallFile.read(path)
         } catch {
             let reason = error.code == ENOENT ? "unknown time zone" : "\(path): \(error.reason)"

@@ -155,7 +155,7 @@ struct FileSinkFactory: SinkFactory {
     private static func makeDirectory(of path: String) throws(SinkError) {
         guard let slash = path.lastIndex(of: "/"), slash > path.startIndex else { return }
         do throws(StoreError) {
-            try OwnedFile.makeDirectory(String(path[..<slash]))
+            try StoreDirectory(String(path[..<slash])).make()
         } catch {
             throw .cannotOpen(path: path, reason: error.description)
         }

@@ -150,9 +150,8 @@ struct ParquetPart: Sendable {
                         + " move the other one away")
             }
             try move(from: path + Self.partialSuffix, to: path)
-            try syncDirectory()
         }
-        // A crash in `SmallFile.replace` may have left the `.new` file.
+        // A crash in `DurableFile.replace` may have left the `.new` file.
         try Self.remove([path + Self.spoolSuffix, path + Self.spoolSuffix + ".new"])
     }
 
@@ -163,10 +162,10 @@ struct ParquetPart: Sendable {
         if isFinished { try Self.remove([path + Self.partialSuffix]) }
         try checkpoint()
         guard isFinished else { return }
+        try watch?.check()
         try move(from: path, to: path + Self.partialSuffix)
         isFinished = false
         watch = writer.watch(at: path + Self.partialSuffix)
-        try syncDirectory()
     }
 
     private mutating func checkpoint() throws(SinkError) {
@@ -174,8 +173,8 @@ struct ParquetPart: Sendable {
         try watch?.noteWrite()
         let word = UInt64(owner) << 32 | UInt64(state.count)
         let head = (0..<8).map { UInt8(truncatingIfNeeded: word >> (8 * $0)) }
-        do throws(SmallFile.Failure) {
-            try SmallFile.replace(path + Self.spoolSuffix, head + state)
+        do throws(FileDescriptor.Failure) {
+            try DurableFile.replace(path + Self.spoolSuffix, head + state)
         } catch {
             throw SinkError(errno: error.code, writing: path + Self.spoolSuffix)
         }
@@ -198,12 +197,8 @@ struct ParquetPart: Sendable {
     }
 
     private func move(from source: String, to target: String) throws(SinkError) {
-        guard unsafe rename(source, target) == 0 else { throw SinkError(errno: errno, writing: path) }
-    }
-
-    private func syncDirectory() throws(SinkError) {
-        do throws(SmallFile.Failure) {
-            try SmallFile.syncDirectory(FilePaths.folder(of: path))
+        do throws(FileDescriptor.Failure) {
+            try DurableFile.move(source, to: target)
         } catch {
             throw SinkError(errno: error.code, writing: path)
         }

@@ -30,7 +30,7 @@ internal import Synchronization
             memory.map { fcntl($0.file.number, F_DUPFD_CLOEXEC, 0) }
             ?? (unsafe open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW | (creating ? O_CREAT : 0), 0o666))
         guard descriptor >= 0 else {
-            throw .cannotOpen(path: path, reason: SmallFile.Failure(code: errno).reason)
+            throw .cannotOpen(path: path, reason: FileDescriptor.Failure(errno).reason)
         }
         // A file system without locks fails with another code.
         if flock(descriptor, LOCK_EX | LOCK_NB) != 0, errno == EWOULDBLOCK {
@@ -195,7 +195,7 @@ extension SinkError {
         let isFull = [ENOSPC, EDQUOT, EFBIG].contains(code)
         self =
             isFull
-            ? .diskFull(path: path) : .cannotWrite(path: path, reason: SmallFile.Failure(code: code).reason)
+            ? .diskFull(path: path) : .cannotWrite(path: path, reason: FileDescriptor.Failure(code).reason)
     }
 
     static func damagedParquet(_ path: String) -> SinkError {

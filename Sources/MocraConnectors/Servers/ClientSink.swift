@@ -94,6 +94,7 @@ private actor ClientReceiver: ItemReceiver {
         if isUpsert { unsent = items.currentRows }
         var outcome = ClientConnection.Outcome(status: .ok)
         if !unsent.isEmpty { outcome = await use { [unsent] in await $0.send(unsent) } }
+        if hasLostItsFile { return .refused(SinkError.disturbedReason) }
         if outcome.status != .ok {
             for (item, isStored) in zip(unsent, outcome.stored) where isStored && !isUpsert {
                 stored.insert(item.identity)

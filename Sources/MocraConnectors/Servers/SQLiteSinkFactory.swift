@@ -78,7 +78,7 @@ struct SQLiteSinkFactory: LocalSinkFactory {
         }
         let folder = FilePaths.folder(of: path)
         do throws(StoreError) {
-            if isTemplate, FilePaths.resolved(folder) == nil { try OwnedFile.makeDirectory(folder) }
+            if isTemplate, FilePaths.resolved(folder) == nil { try StoreDirectory(folder).make() }
         } catch {
             throw .cannotOpen(path: path, reason: error.description)
         }

@@ -90,7 +90,7 @@ package struct CrawlJobCompiler: JobCompiler {
         let path = "\(place.lists)/\(ranksName)"
         do {
             return try DomainRanks(encoded: try SmallFile.read(path, bytesMax: ranksBytesMax))
-        } catch let error as SmallFile.Failure {
+        } catch let error as FileDescriptor.Failure {
             throw error.cause ?? StoreError(errno: error.code, path: path, what: "cannot be read")
         }
     }
@@ -130,7 +130,7 @@ package struct CrawlJobCompiler: JobCompiler {
             throw JobRefusal("no URL to crawl: the job needs urls or from")
         }
         if job.movedCrawl == nil { try check(job, in: place) }
-        try OwnedFile.makeDirectory(place.lists)
+        try StoreDirectory(place.lists).make()
         var files = try job.plan.openSeedFiles(adding: &list, in: place.lists).map(\.record.fileName)
         if let source = job.movedCrawl {
             files = try job.takeMovedCrawl(from: try sources.upload(source, flag: "moved_crawl"), in: place)
@@ -138,7 +138,7 @@ package struct CrawlJobCompiler: JobCompiler {
             try check(job, in: place)
         }
         if let ranks = list.takeRanks() {
-            try OwnedFile.replace("\(place.lists)/\(Self.ranksName)", ranks.encoded)
+            try DurableFile.save("\(place.lists)/\(Self.ranksName)", ranks.encoded)
             files.append(Self.ranksName)
         }
         job.plan.blockLists.orEmpty = try job.plan.blockLists.orEmpty.enumerated().map { index, source in

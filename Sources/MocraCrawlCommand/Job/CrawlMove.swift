@@ -199,7 +199,7 @@ struct MoveRecord: Codable {
     func write(in directory: String) throws {
         do throws(StoreError) {
             // Strings always encode.
-            try OwnedFile.replace(
+            try DurableFile.save(
                 Self.path(in: directory), Array((try? JSONEncoder().encode(self)) ?? Data()))
         } catch {
             throw ExitError(error.exitCode, error.description)
@@ -216,7 +216,7 @@ extension MoveRecord {
     init?(in directory: String) throws {
         let path = Self.path(in: directory)
         do {
-            guard let bytes = try OwnedFile.read(path) else { return nil }
+            guard let bytes = try SmallFile.load(path) else { return nil }
             self = try JSONDecoder().decode(MoveRecord.self, from: Data(bytes))
         } catch {
             throw ExitError(

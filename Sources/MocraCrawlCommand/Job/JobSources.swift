@@ -80,9 +80,9 @@ final class JobSources {
             var pending: [UInt8] = []
             while case let bytes = try file.next(), !bytes.isEmpty {
                 pending += bytes
-                if pending.count >= 4 << 20 { try OwnedFile.append(exchange(&pending, with: []), to: copy) }
+                if pending.count >= 4 << 20 { try DurableFile.extend(exchange(&pending, with: []), to: copy) }
             }
-            try OwnedFile.append(pending, to: copy)
+            try DurableFile.extend(pending, to: copy)
             if let skipped = try BlockList(path: copy).skippedRules {
                 Terminal.printError("warning: " + skipped.replacing(copy, with: source))
             }

@@ -37,7 +37,7 @@ extension CrawlJob {
             } catch {
                 throw .io(path: source, reason: error.reason)
             }
-            try OwnedFile.append(bytes, to: path)
+            try DurableFile.extend(bytes, to: path)
             if bytes.isEmpty { return }
             offset += bytes.count
         }

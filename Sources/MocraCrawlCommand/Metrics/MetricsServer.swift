@@ -45,7 +45,7 @@ struct MetricsServer: Sendable {
             unsafe bind(listener, found.ai_addr, length) == 0, listen(listener, 64) == 0,
             unsafe getsockname(listener, found.ai_addr, &length) == 0
         else {
-            let reason = SmallFile.Failure(code: errno).reason
+            let reason = FileDescriptor.Failure(errno).reason
             close(listener)
             throw failure(reason)
         }

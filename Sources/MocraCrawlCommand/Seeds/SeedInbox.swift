@@ -20,7 +20,7 @@ struct SeedInbox: Sendable {
         var isWaiting: Bool { unsafe !isQueued && access(path, F_OK) == 0 }
 
         func open() throws(StoreError) -> SeedFile {
-            let bytes = Data(try OwnedFile.read(path + "/record.json") ?? [])
+            let bytes = Data(try SmallFile.load(path + "/record.json") ?? [])
             // The decoder's message would not help.
             guard let record = try? JSONDecoder().decode(SeedFile.Record.self, from: bytes) else {
                 throw .io(path: path, reason: "it is damaged: delete it, and add its seeds again")
@@ -28,7 +28,7 @@ struct SeedInbox: Sendable {
             return try SeedFile(record, directory: path)
         }
 
-        func markQueued() throws(StoreError) { try OwnedFile.replace(path + "/queued", []) }
+        func markQueued() throws(StoreError) { try DurableFile.save(path + "/queued", []) }
 
         func remove() {
             // The rename keeps a crash from leaving half an addition.
@@ -67,11 +67,10 @@ struct SeedInbox: Sendable {
         let writer = try SeedFileWriter(directory: incomplete)
         try fill(writer)
         let record = try writer.finish().record
-        try OwnedFile.replace(incomplete + "/record.json", Array(try JSONEncoder().encode(record)))
-        do throws(SmallFile.Failure) {
-            guard unsafe rename(incomplete, path) == 0 else { throw SmallFile.Failure(code: errno) }
-            try SmallFile.syncDirectory(directory)
-            try SmallFile.syncDirectory(FilePaths.folder(of: directory))
+        try DurableFile.save(incomplete + "/record.json", Array(try JSONEncoder().encode(record)))
+        do throws(FileDescriptor.Failure) {
+            try DurableFile.move(incomplete, to: path)
+            try DurableFile.syncDirectory(FilePaths.folder(of: directory))
         } catch {
             throw ExitError(ExitError.disk, "\(path) cannot be written (\(error.reason))")
         }

@@ -78,7 +78,7 @@ package final class ShardStore: RunStoreHost {
         options.walBytesMax = configuration.store.walBytesMax
         let cache = try RocksDBStore(path: path, options: options)
         // Without a boot id, every crash of the process is treated as a crash of the machine.
-        try ShardCopy.beginSession(in: cache, bootID: try? OwnedFile.read("/proc/sys/kernel/random/boot_id"))
+        try ShardCopy.beginSession(in: cache, bootID: try? SmallFile.load("/proc/sys/kernel/random/boot_id"))
         return cache
     }
 

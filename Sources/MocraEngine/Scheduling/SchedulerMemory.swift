@@ -21,7 +21,7 @@ struct SchedulerMemory {
     /// The state of each schedule, by name; empty if the file does not exist.
     func read() throws(SchedulerError) -> [String: SchedulerMachine.Memory] {
         let bytes: [UInt8]
-        do throws(SmallFile.Failure) {
+        do throws(FileDescriptor.Failure) {
             bytes = try SmallFile.read(path)
         } catch {
             if error.code == ENOENT { return [:] }
@@ -61,8 +61,8 @@ struct SchedulerMemory {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
         do {
-            try SmallFile.replace(path, Array(try encoder.encode(file)) + [UInt8(ascii: "\n")])
-        } catch let failure as SmallFile.Failure {
+            try DurableFile.replace(path, Array(try encoder.encode(file)) + [UInt8(ascii: "\n")])
+        } catch let failure as FileDescriptor.Failure {
             throw .store(StoreError(errno: failure.code, path: path, what: "cannot be written"))
         } catch {
             // Not expected: strings and Booleans always encode.

@@ -97,7 +97,7 @@ package final class FileBytes {
 
     private static func systemError(_ code: Int32, _ path: String) -> TextFileError {
         TextFileError(
-            path: path, reason: "the file cannot be read: \(SmallFile.Failure(code: code).reason)",
+            path: path, reason: "the file cannot be read: \(FileDescriptor.Failure(code).reason)",
             isMissing: code == ENOENT)
     }
 }

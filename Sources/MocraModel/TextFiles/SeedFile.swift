@@ -154,6 +154,6 @@ package final class SeedFile: Sendable {
         .io(
             path: path,
             reason: "the crawl's copy of its seed list cannot be read"
-                + " (\(SmallFile.Failure(code: code).reason)): \(remedy)")
+                + " (\(FileDescriptor.Failure(code).reason)): \(remedy)")
     }
 }

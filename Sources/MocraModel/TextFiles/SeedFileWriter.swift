@@ -1,4 +1,3 @@
-import Glibc
 import MocraFastPath
 
 /// Writes a `SeedFile`. An unfinished file is removed.
@@ -6,7 +5,7 @@ package final class SeedFileWriter {
     private static let bufferBytes = 1 << 18
 
     /// Nil for a file in memory.
-    private let file: (directory: String, temporaryPath: String, descriptor: Int32)?
+    private let file: (directory: String, copy: DurableFile)?
     private var buffer: [UInt8] = []
     private var hasher = ContentHasher()
     private var count = 0
@@ -19,15 +18,11 @@ package final class SeedFileWriter {
             return
         }
         let path = directory + "/" + SeedFile.temporaryName
-        let descriptor = unsafe open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw Self.unwritable(path, code: errno) }
-        file = (directory, path, descriptor)
-    }
-
-    deinit {
-        guard let file else { return }
-        close(file.descriptor)
-        unsafe unlink(file.temporaryPath)
+        do throws(FileDescriptor.Failure) {
+            file = (directory, try DurableFile(temporary: path))
+        } catch {
+            throw Self.unwritable(path, error)
+        }
     }
 
     package func append(_ seed: Seed) throws(StoreError) {
@@ -50,43 +45,29 @@ package final class SeedFileWriter {
         let record = SeedFile.Record(digest: hasher.finish().description, count: count, byteCount: byteCount)
         guard let file else { return SeedFile(record, path: record.fileName, storage: .memory(buffer)) }
         let path = file.directory + "/" + record.fileName
-        guard fsync(file.descriptor) == 0, unsafe rename(file.temporaryPath, path) == 0 else {
-            throw Self.unwritable(path, code: errno)
+        do throws(FileDescriptor.Failure) {
+            try file.copy.publish(as: path)
+        } catch {
+            throw Self.unwritable(path, error)
         }
-        let parent = unsafe open(file.directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard parent >= 0 else { throw Self.unwritable(path, code: errno) }
-        defer { close(parent) }
-        guard fsync(parent) == 0 else { throw Self.unwritable(path, code: errno) }
         return try SeedFile(record, directory: file.directory)
     }
 
     private func flush() throws(StoreError) {
         unsafe buffer.withUnsafeBufferPointer { hasher.update(unsafe $0.span) }
         guard let file else { return }
-        var written = 0
         do throws(FileDescriptor.Failure) {
-            if let sealed = try SealedFile.attach(to: file.descriptor, path: file.temporaryPath) {
-                try sealed.append(buffer)
-                written = buffer.count
-            }
+            try file.copy.file.write(buffer)
         } catch {
-            throw Self.unwritable(file.temporaryPath, code: error.code)
-        }
-        while written < buffer.count {
-            let count = unsafe buffer[written...].withUnsafeBytes {
-                unsafe write(file.descriptor, $0.baseAddress, $0.count)
-            }
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else { throw Self.unwritable(file.temporaryPath, code: count < 0 ? errno : EIO) }
-            written += count
+            throw Self.unwritable(file.copy.path, error)
         }
         buffer.removeAll(keepingCapacity: true)
     }
 
-    private static func unwritable(_ path: String, code: Int32) -> StoreError {
+    private static func unwritable(_ path: String, _ failure: FileDescriptor.Failure) -> StoreError {
         .io(
             path: path,
-            reason: "the seed list cannot be copied here (\(SmallFile.Failure(code: code).reason)): check the"
+            reason: "the seed list cannot be copied here (\(failure.reason)): check the"
                 + " disk's free space and its permissions")
     }
 }

@@ -59,7 +59,7 @@ final class AuditLog: Sendable {
             return pending
         }
         do throws(StoreError) {
-            try OwnedFile.append(group.flatMap(\.line), to: path)
+            try DurableFile.extend(group.flatMap(\.line), to: path)
         } catch {
             for (entry, _, _) in group {
                 log.error("cannot write \(entry.method) \(entry.path) to the audit log: \(error)")

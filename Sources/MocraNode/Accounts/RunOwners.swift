@@ -12,12 +12,12 @@ struct RunOwners {
     func record(_ run: RunRecord) throws(StoreError) {
         let path = ownerPath(of: run.id)
         guard !FileManager.default.fileExists(atPath: path) else { return }
-        try OwnedFile.makeDirectory(files.directory(of: run.id))
+        try StoreDirectory(files.directory(of: run.id)).make()
         // An empty file needs no sync of its own.
         if run.account.isEmpty, case let file = unsafe creat(path, 0o600), file >= 0 {
             close(file)
         } else {
-            try OwnedFile.replace(path, Array(run.account.utf8))
+            try DurableFile.save(path, Array(run.account.utf8))
         }
     }
 
@@ -27,7 +27,7 @@ struct RunOwners {
         var (own, unlabelled) = ([String](), [String]())
         let names = try FileManager.default.contentsOfDirectory(atPath: files.path + "/runs")
         for id in names where UUIDv7(id) != nil {
-            if let owner = try OwnedFile.read(ownerPath(of: id)) {
+            if let owner = try SmallFile.load(ownerPath(of: id)) {
                 if String(decoding: owner, as: UTF8.self) == account { own.append(id) }
             } else if FileManager.default.fileExists(
                 atPath: RunDirectory(files.directory(of: id)).shardedMarkerPath)

@@ -106,8 +106,8 @@ struct JobListKeeper: Sendable {
             else { return false }
             let isLast = answer.bytes.count < Self.pieceBytes
             try await BlockingPool.disk.run {
-                try OwnedFile.makeDirectory(lists.directory(of: record))
-                try OwnedFile.append(answer.bytes, to: temporary)
+                try StoreDirectory(lists.directory(of: record)).make()
+                try DurableFile.extend(answer.bytes, to: temporary)
                 // A crash may undo the renaming, and the file is then copied again.
                 if isLast { try FileManager.default.moveItem(atPath: temporary, toPath: path) }
             }

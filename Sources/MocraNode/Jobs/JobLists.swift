@@ -51,8 +51,8 @@ struct JobLists: Sendable {
                 413, "upload_size", "the account's uploads exceed \(bytesMax) bytes (jobs.max_upload_size)",
                 hint: "compress the list, or put it below one of jobs.prefixes")
         }
-        try OwnedFile.makeDirectory(folder)
-        try OwnedFile.append(bytes, to: path)
+        try StoreDirectory(folder).make()
+        try DurableFile.extend(bytes, to: path)
         return size + bytes.count
     }
 

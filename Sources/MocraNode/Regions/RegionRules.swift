@@ -43,9 +43,9 @@ enum RegionRules {
         let path = directory + "/region"
         let stored: [UInt8]?
         do throws(StoreError) {
-            stored = try OwnedFile.read(path)
+            stored = try SmallFile.load(path)
             if stored == nil, let region = configuration.node.region {
-                try OwnedFile.replace(path, Array("\(region)\n".utf8))
+                try DurableFile.save(path, Array("\(region)\n".utf8))
             }
         } catch {
             throw .store(error)

@@ -75,7 +75,7 @@ struct CancelledUploads {
                 try await StoredOutput.deliver(
                     of: directory, in: manager.runtime.store, to: sinks,
                     otherNames: manager.factory.sinks(of: record).filter { !$0.sink.uploads }.map(\.name))
-                try OwnedFile.replace(directory + "/" + Self.markerName, [])
+                try DurableFile.save(directory + "/" + Self.markerName, [])
                 return ((), hasMore: false)
             }
             manager.log.info("run \(id): all output of the cancelled run is uploaded")

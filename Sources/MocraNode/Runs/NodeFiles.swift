@@ -132,7 +132,7 @@ package struct NodeFiles: Sendable {
     private func read<Value: Decodable>(_ path: String) throws(NodeError) -> Value? {
         let bytes: [UInt8]?
         do throws(StoreError) {
-            bytes = try OwnedFile.read(path)
+            bytes = try SmallFile.load(path)
         } catch {
             throw .store(error)
         }
@@ -168,7 +168,7 @@ package struct NodeFiles: Sendable {
 
     private func write(_ value: some Encodable, to path: String) throws(NodeError) {
         do {
-            try OwnedFile.replace(path, Array(try Self.encoder.encode(value)) + [UInt8(ascii: "\n")])
+            try DurableFile.save(path, Array(try Self.encoder.encode(value)) + [UInt8(ascii: "\n")])
         } catch let error as StoreError {
             throw .store(error)
         } catch {

@@ -86,7 +86,7 @@ actor ShardOutputs {
     func recover() async {
         // Before the first run, there is no directory.
         let ids = (try? FileManager.default.contentsOfDirectory(atPath: manager.files.path + "/runs")) ?? []
-        var pending = Set(ids.filter { (try? OwnedFile.read(markerPath(of: $0))) == Self.unclosed })
+        var pending = Set(ids.filter { (try? SmallFile.load(markerPath(of: $0))) == Self.unclosed })
         var closed: Set<String> = []
         var problems: [String: String] = [:]
         while true {
@@ -159,8 +159,8 @@ actor ShardOutputs {
     private func markUsed(_ id: String, isClosed: Bool) throws(StoreError) {
         // This needs no sync, because a lost truncation only makes the next start close the sinks again.
         if isClosed, unsafe truncate(markerPath(of: id), 0) == 0 { return }
-        try OwnedFile.makeDirectory(manager.files.directory(of: id))
-        try OwnedFile.replace(markerPath(of: id), isClosed ? [] : Self.unclosed)
+        try StoreDirectory(manager.files.directory(of: id)).make()
+        try DurableFile.save(markerPath(of: id), isClosed ? [] : Self.unclosed)
     }
 
     private func openSinks(of record: RunRecord) async throws -> SharedSinks {

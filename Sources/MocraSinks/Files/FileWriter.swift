@@ -88,7 +88,7 @@ package final class FileWriter: @unchecked Sendable {
             return try TemporaryFiles.unnamed(key: DataKeys.isActive ? DataKeys.ephemeralKey : nil)
         }
         if DataKeys.key(for: directory + "/" + name.last) != nil { throw Failure(DataKeys.unsupportedCode) }
-        try Self.makeDirectories(directory)
+        try DurableFile.makeDirectories(directory)
         let unnamed = unsafe mocra_file_create_unnamed(directory)
         guard unnamed == -EOPNOTSUPP || unnamed == -EISDIR else { return try FileDescriptor(owning: unnamed) }
         // Without unnamed files, a part file is named after the URL, so that a retry after a crash reuses it.
@@ -105,7 +105,7 @@ package final class FileWriter: @unchecked Sendable {
     }
 
     private func findExisting(for bytes: [UInt8]) throws(Failure) -> (file: SavedFile, isSame: Bool)? {
-        try Self.makeDirectories(directory)
+        try DurableFile.makeDirectories(directory)
         let parents = try makeParents()
         for attempt in 0..<FileName.attemptsMax {
             let relative = (parents + [name.alternative(attempt)]).joined(separator: "/")
@@ -140,7 +140,7 @@ package final class FileWriter: @unchecked Sendable {
                 try place(file, at: path, wasOwn: wasOwn)
             }
             guard isPlaced || isUnmarkedCopy(path, hash: hash) else { continue }
-            try FileDescriptor(parent, flags: O_RDONLY | O_DIRECTORY).sync()
+            try DurableFile.syncDirectory(parent)
             return SavedFile(
                 directory: directory, path: (parents + [last]).joined(separator: "/"), size: size, hash: hash,
                 isRenamed: attempt > 0 || parents != name.directories)
@@ -223,20 +223,11 @@ package final class FileWriter: @unchecked Sendable {
     /// False if the path exists and is no directory.
     private static func makeDirectory(_ path: String) throws(Failure) -> Bool {
         if unsafe mkdir(path, 0o777) == 0 {
-            try FileDescriptor(FilePaths.folder(of: path), flags: O_RDONLY | O_DIRECTORY).sync()
+            try DurableFile.syncDirectory(FilePaths.folder(of: path))
             return true
         }
         guard errno == EEXIST else { throw Failure(errno) }
         return status(of: path).map { $0.st_mode & S_IFMT == S_IFDIR } ?? false
-    }
-
-    /// Creates the directory that the user chose, which may be a symbolic link, and those above it.
-    package static func makeDirectories(_ path: String) throws(FileDescriptor.Failure) {
-        if unsafe access(path + "/.", F_OK) == 0 { return }
-        guard errno == ENOENT else { throw Failure(errno) }
-        let parent = FilePaths.folder(of: path)
-        if parent != path { try makeDirectories(parent) }
-        _ = try makeDirectory(path)
     }
 
     private static func status(of path: String) -> stat? {

@@ -10,7 +10,7 @@ struct PartCounter: Sendable {
         let name = Array(output.utf8)
         path = directory + "/last-part-" + String(URLFingerprint(name.span).low, radix: 16)
         let bytes: [UInt8]
-        do throws(SmallFile.Failure) {
+        do throws(FileDescriptor.Failure) {
             bytes = try SmallFile.read(path)
         } catch {
             if error.code == ENOENT { return }
@@ -24,8 +24,8 @@ struct PartCounter: Sendable {
 
     mutating func raise(to number: Int) throws(SinkError) {
         guard number > last else { return }
-        do throws(SmallFile.Failure) {
-            try SmallFile.replace(path, Array(String(number).utf8))
+        do throws(FileDescriptor.Failure) {
+            try DurableFile.replace(path, Array(String(number).utf8))
         } catch {
             throw JSONLinesFile.error(error.code, path: path)
         }

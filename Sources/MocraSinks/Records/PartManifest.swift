@@ -80,14 +80,16 @@ package struct PartManifest: Codable {
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
         guard let json = try? encoder.encode(self) else { preconditionFailure("a manifest always encodes") }
         do throws(FileDescriptor.Failure) {
-            let file = try FileDescriptor(paths[0] + ".new", flags: O_WRONLY | O_CREAT | O_TRUNC)
-            WriterMark.set(on: file.number)
-            try file.write(Array(json) + [UInt8(ascii: "\n")])
-            try file.sync()
-            guard unsafe rename(paths[0] + ".new", path) == 0,
-                unsafe unlink(paths[complete ? 0 : 1]) == 0 || errno == ENOENT
-            else { throw FileDescriptor.Failure(errno) }
-            return file
+            let new = try DurableFile(temporary: paths[0] + ".new", mode: 0o666)
+            WriterMark.set(on: new.file.number)
+            try new.file.write(Array(json) + [UInt8(ascii: "\n")])
+            try new.publish(as: path)
+            if unsafe unlink(paths[complete ? 0 : 1]) == 0 {
+                try DurableFile.syncDirectory(FilePaths.folder(of: path))
+            } else if errno != ENOENT {
+                throw FileDescriptor.Failure(errno)
+            }
+            return new.file
         } catch {
             throw JSONLinesFile.error(error.code, path: path)
         }

@@ -125,7 +125,7 @@ package struct DirectoryConversion {
                 continue
             }
             let file = directory + "/" + Keyring.fileName
-            guard unsafe unlink(file) == 0, (try? SmallFile.syncDirectory(directory)) != nil else {
+            guard unsafe unlink(file) == 0, (try? DurableFile.syncDirectory(directory)) != nil else {
                 throw StoreError(errno: errno, path: file, what: "cannot be removed")
             }
         }
@@ -152,7 +152,7 @@ package struct DirectoryConversion {
             guard !Self.isLeftover(file) else { return }
             let id = try Self.keyID(of: file)
             if direction == .disable, id == key.id {
-                try FileReplacement.unseal(file)
+                try DurableFile.unseal(file)
                 summary.files += 1
             } else if direction == .enable, id == nil, DirectoryFiles.size(of: file) > 0 {
                 guard case .covered = group else {
@@ -176,7 +176,7 @@ package struct DirectoryConversion {
         var status = stat()
         _ = unsafe stat(path, &status)
         let cipher = StoreCipher(key)
-        try FileReplacement.run(path, like: status) { target throws(FileDescriptor.Failure) in
+        try DurableFile.convert(path, like: status) { target throws(FileDescriptor.Failure) in
             let source = try FileDescriptor.raw(path)
             guard isEncrypted else { return try cipher.encrypt(source, to: target) }
             try cipher.forEachPiece(of: source, isLog: isLog, pieceBytes: 1 << 20) {
@@ -191,7 +191,7 @@ package struct DirectoryConversion {
     private func seal(_ path: String, _ key: DataKey) throws(StoreError) {
         var status = stat()
         _ = unsafe stat(path, &status)
-        try FileReplacement.run(path, like: status) { target throws(FileDescriptor.Failure) in
+        try DurableFile.convert(path, like: status) { target throws(FileDescriptor.Failure) in
             let (source, sealed) = (try FileDescriptor.raw(path), try SealedFile(target.number, key: key))
             let count = 16 * SealedFormat.frameBytesMax
             while case let piece = try source.read(from: sealed.size, bytesMax: count), !piece.isEmpty {
@@ -203,7 +203,7 @@ package struct DirectoryConversion {
     /// Whether the file is the temporary one of an interrupted conversion. If so it is removed, since it may
     /// be unencrypted.
     private static func isLeftover(_ path: String) -> Bool {
-        guard path.hasSuffix(FileReplacement.suffix) else { return false }
+        guard path.hasSuffix(DurableFile.conversionSuffix) else { return false }
         unsafe unlink(path)
         return true
     }

@@ -90,7 +90,7 @@ package struct Keyring: Codable, Equatable, Sendable {
         var owner = stat()
         _ = unsafe stat(directory, &owner)
         owner.st_mode = 0o600
-        try FileReplacement.run(directory + "/" + Self.fileName, like: owner) {
+        try DurableFile.convert(directory + "/" + Self.fileName, like: owner) {
             file throws(FileDescriptor.Failure) in
             try file.write(json)
         }

@@ -76,6 +76,27 @@ def test_a_restored_cluster_resumes_from_its_journals(lab: Lab) -> None:
     assert not web.early_requests(500)
 
 
+@pytest.mark.parametrize("has_shards", [False, True])
+def test_a_run_goes_on_after_its_open_file_is_rotated(lab: Lab, has_shards: bool) -> None:
+    web, sinks = Web(lab, hosts=4, pages=10), [{"type": "jsonl", "path": lab.directory / "{run}.jsonl"}]
+    config = {"modules": [web.module()], "sinks": sinks, "store": {"restart_outputs": True}}
+    config["politeness"] = {"delay_ms": 1000}
+    if has_shards:
+        [node] = lab.cluster(1, sharded(NATS(lab), 2, config)).nodes
+    else:
+        node = lab.node("node", config).start()
+    run = node.dispatch("pages")
+    path, others = lab.directory / f"{run}.jsonl", "mine\n" * 10_000 * has_shards
+    wait_until("a row", lambda: path.exists() and path.stat().st_size)
+    old = path.rename(lab.directory / "old")
+    with path.open("a") as file:
+        file.write(others)
+    node.wait_for_run(run)
+    new = path.read_text()
+    assert others in new and '"url"' in new
+    assert all(f'"{url}"' in old.read_text() + new for url in web.urls())
+
+
 def test_a_replicated_journal_survives_a_snapshot_and_broker_restarts(lab: Lab) -> None:
     web, broker = Web(lab, hosts=100, pages=100), NATSCluster(lab, "127.0.0.1")
     cluster = lab.cluster(1, sharded(broker, 1, {"modules": [web.module()]}))

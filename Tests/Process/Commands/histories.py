@@ -4,23 +4,25 @@ import csv
 import gzip
 import io
 import json
+import os
 import random
 import re
 import shutil
+import signal
 import sqlite3
 import subprocess
 import threading
-from contextlib import closing
+from contextlib import closing, contextmanager
 
 import pyarrow.parquet
 import pytest
-from Commands.support import FAST, Site, sites
+from Commands.support import FAST, Site, sites, wait_until
 
 FORMATS = ["jsonl", "jsonl.gz", "jsonl.zst", "json", "csv", "csv.gz", "parquet", "warc", "warc.gz", "sqlite"]
 OUTPUTS = [
     (form, rotates) for form in FORMATS for rotates in (False, True) if (form, rotates) != ("sqlite", True)
 ]
-PAGES = 60
+PAGES = 80
 
 
 def urls_in(path):
@@ -49,6 +51,44 @@ def snapshot(folder):
 def make_site(lab, count):
     pages = {f"/{number}": sites.article(f"topic {number}") for number in range(count)}
     return Site(lab, pages | {"/": sites.links(*pages)})
+
+
+def compress(path):
+    path.with_name("taken").write_bytes(gzip.compress(path.read_bytes()))
+    path.unlink()
+
+
+def move_to_another_disk(path):
+    shutil.copy(path, path.with_name("taken"))
+    path.unlink()
+
+
+def replace(path):
+    path.with_name("taken").write_text("mine\n" * 10_240)
+    path.with_name("taken").rename(path)
+
+
+DISTURBANCES = {
+    "rename": lambda path: path.rename(path.with_name("taken")),
+    "compress": compress,
+    "cut": lambda path: os.truncate(path, 0),
+    "move": move_to_another_disk,
+    "replace": replace,
+}
+
+
+@contextmanager
+def held_crawl(lab, site, command, requests, stdout=subprocess.DEVNULL, **options):
+    """Starts a crawl. The site holds the last of so many requests, and all later ones, during the block."""
+    reached, release, last = threading.Event(), threading.Event(), len(site.requests) + requests
+    lab.callback(release.set)
+    site.observers.append(lambda _: len(site.requests) >= last and (reached.set(), release.wait()))
+    process = subprocess.Popen(command, stdout=stdout, stderr=subprocess.PIPE, text=True, **options)
+    lab.callback(process.kill)
+    wait_until("the request", lambda: reached.is_set() or process.poll() is not None)
+    assert reached.is_set(), process.stderr.read()
+    yield process
+    release.set()
 
 
 class History:
@@ -106,6 +146,29 @@ class History:
         assert process.returncode in (0, -9), said
         self.is_clean = False
 
+    def disturb(self):
+        """Takes the newest file during a crawl, and puts it back afterwards as it was when it was taken."""
+        limit = f"--max-pages={len(set(self.site.paths)) + 8}"
+        command = [self.lab.binary, "crawl", "--resume=state", limit]
+        how = self.dice.choice(sorted(DISTURBANCES))
+        with held_crawl(self.lab, self.site, command, self.dice.randint(3, 6), cwd=self.folder) as process:
+            process.send_signal(signal.SIGSTOP)
+            os.waitid(os.P_PID, process.pid, os.WSTOPPED)
+            found = [*self.out.glob(f"a*.{self.form}"), *self.out.glob("a*.partial")]
+            taken = sorted(path for path in found if path.stat().st_size)[-1:]
+            saved = {path: path.read_bytes() for path in [*taken, *self.out.glob("a.*-wal")]}
+            for path in taken:
+                print(how, path.name)
+                DISTURBANCES[how](path)
+            process.send_signal(signal.SIGCONT)
+        said = process.communicate(timeout=300)[1]
+        # A finished part may be taken.
+        assert process.returncode in ((1, 4) if self.rotates else (1,)), said
+        (self.out / "taken").unlink(missing_ok=True)
+        for path, content in saved.items():
+            path.write_bytes(content)
+        self.is_clean = False
+
     def ship(self):
         """After a stop, everything may go. After a kill, what the manifest lists."""
         if not self.rotates:
@@ -156,6 +219,7 @@ class History:
     def play(self):
         self.stop(self.site.url, *FAST, *self.output)
         events = [self.ship, self.move, self.copy, self.edit, self.other_crawl, self.add_output]
+        events.append(self.disturb)
         for event in self.dice.sample(events, len(events)):
             for step in (event, self.dice.choice([self.stop, self.kill, self.kill])):
                 print(step.__name__)

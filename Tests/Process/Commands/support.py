@@ -1,6 +1,8 @@
 """What the tests of the commands' options, inputs and outputs share."""
 
 import json
+import os
+import subprocess
 from typing import Any
 
 from Reachability.network import (
@@ -35,3 +37,13 @@ def write(lab: Lab, name: str, content: str | bytes) -> str:
 
 def lines(text: str) -> list[Any]:
     return [json.loads(line) for line in text.split("\n")[:-1]]
+
+
+def preloading(lab: Lab, source: str) -> dict[str, str]:
+    """An environment in which these C functions replace the system's, which they can call with `REAL`."""
+    headers = [f"-include{name}.h" for name in ("dlfcn", "fcntl", "stdio", "sys/stat", "unistd")]
+    macros = ["-D_GNU_SOURCE", "-DREAL(name)=((__typeof__(&name))dlsym(RTLD_NEXT, #name))"]
+    library = str(lab.directory / "preloaded.so")
+    command = ["gcc", "-shared", "-fPIC", *macros, *headers, "-x", "c", "-o", library, "-"]
+    subprocess.run(command, input=source, text=True, check=True)
+    return os.environ | {"LD_PRELOAD": library}

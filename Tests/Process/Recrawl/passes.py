@@ -1,11 +1,13 @@
 """Passes together with duplicates, the cache, limits, archives, tables and mirrors."""
 
 import json
+import shutil
 import zlib
 from dataclasses import replace
 
 import pytest
-from Commands.support import FAST, NO_RETRIES, Reply, Site, read_items, run, sites
+from Commands.histories import held_crawl, snapshot, urls_in
+from Commands.support import FAST, NO_RETRIES, Reply, Site, read_items, run, sites, wait_until
 
 
 class StaticSite(Site):
@@ -112,6 +114,55 @@ def test_a_pass_continues_the_archive_of_the_earlier_ones(lab):
         (lab.directory / f"b-0000{number}.warc").unlink()
         (lab.directory / "_b.warc.manifest.json").unlink()
         run(lab, "crawl", site.url, *FAST, "--changes", "-o=b.jsonl")
+
+
+def test_a_pass_continues_the_part_numbers_and_a_new_crawl_starts_again(lab):
+    (out := lab.directory / "out").mkdir()
+    site, forms = articles(lab, a="ants"), ["jsonl", "csv.gz", "parquet"]
+    command = ("crawl", site.url, *FAST, "--changes", "--rotate=1MB", *[f"-o=out/a.{form}" for form in forms])
+
+    def parts():
+        return {name: content for name, content in snapshot(out).items() if "manifest" not in name}
+
+    run(lab, *command)
+    first = parts()
+    run(lab, *command)
+    assert parts() == first
+    for path in list(out.iterdir()):
+        path.unlink()
+    site.pages["/a"] = sites.article("apes")
+    run(lab, *command)
+    assert all(urls_in(out / f"a-00002.{form}") == [site.url + "/a"] for form in forms)
+    run(lab, *command, "--fresh")
+    assert parts().keys() == first.keys()
+
+
+def test_a_pass_repairs_the_part_that_a_killed_one_left_open(lab):
+    site, part = articles(lab, a="ants", b="bees", c="cats"), lab.directory / "a-00001.jsonl"
+    command = ("crawl", site.url, *FAST, "--changes", "--rotate=1MB", "-o=a.jsonl", "-o=a.parquet")
+    with held_crawl(lab, site, [lab.binary, *command], 4, cwd=lab.directory) as process:
+        wait_until("a row", lambda: part.stat().st_size > 0)
+        process.kill()
+    process.communicate()
+    part.write_bytes(part.read_bytes() + b'{"url":"ht')
+    run(lab, *command)
+    assert len(set(urls_in(part))) == len(set(urls_in(part.with_suffix(".parquet")))) == 4
+
+
+def test_a_lost_markdown_directory_is_named_until_it_is_filled(lab):
+    site = articles(lab, a="ants", b="bees")
+
+    def warns(*flags):
+        said = run(lab, "crawl", site.url, *FAST, "--changes", "--markdown-dir=pages", *flags).stderr
+        return "output_incomplete" in said and "--write-unchanged" in said
+
+    assert [warns(), warns()] == [False, False]
+    files = set(lab.directory.rglob("*.md"))
+    shutil.rmtree(lab.directory / "pages")
+    site.pages["/a"] = sites.article("apes")
+    assert [warns(), warns(), warns("--write-unchanged")] == [True, True, False]
+    assert set(lab.directory.rglob("*.md")) == files
+    assert [warns(), warns()] == [False, False]
 
 
 def test_a_table_that_missed_passes_is_named_until_it_is_filled(lab):

@@ -72,7 +72,7 @@ struct SpoolDirectory: Sendable {
     /// Makes the directory exist and be empty.
     func clear() throws(SinkError) {
         for name in try files() { try remove(name) }
-        try access("") { _ throws(FileDescriptor.Failure) in try FileWriter.makeDirectories(path) }
+        try access("") { _ throws(FileDescriptor.Failure) in try DurableFile.makeDirectories(path) }
     }
 
     func remove(_ name: String) throws(SinkError) {
@@ -164,11 +164,7 @@ struct SpoolDirectory: Sendable {
 
     func write(_ value: some Encodable, to name: String) throws(SinkError) {
         try access(name) { path throws(FileDescriptor.Failure) in
-            do throws(SmallFile.Failure) {
-                try SmallFile.replace(path, value.jsonLine, durably: isPersistent)
-            } catch {
-                throw FileDescriptor.Failure(error.code)
-            }
+            try DurableFile.replace(path, value.jsonLine, durably: isPersistent)
         }
     }
 

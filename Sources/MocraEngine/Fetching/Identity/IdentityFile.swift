@@ -29,17 +29,14 @@ package struct IdentityFile: Sendable {
 
     /// Never replaces a file.
     package func create(_ identity: BotIdentity) throws(IdentityError) {
-        let descriptor = unsafe open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        let code = errno
-        if descriptor < 0, code == EEXIST {
-            throw error("it already exists; mocra identity rotate gives it a new key")
-        }
         do throws(FileDescriptor.Failure) {
-            let file = try FileDescriptor(owning: descriptor < 0 ? -code : descriptor)
-            try file.write(identity.fileContent())
-            try file.sync()
+            let new = try DurableFile(creating: path)
+            try new.file.write(identity.fileContent())
+            try new.publish(as: path)
         } catch {
-            if descriptor >= 0 { unsafe unlink(path) }
+            if error.code == EEXIST {
+                throw self.error("it already exists; mocra identity rotate gives it a new key")
+            }
             throw self.error("it cannot be written: \(error.reason)")
         }
     }
@@ -47,8 +44,8 @@ package struct IdentityFile: Sendable {
     /// Replaces the content atomically, and keeps its owner and mode, so that a service can still read it.
     package func replace(with identity: BotIdentity) throws(IdentityError) {
         let (target, old) = (FilePaths.resolved(path) ?? path, status)
-        do throws(SmallFile.Failure) {
-            try SmallFile.replace(target, identity.fileContent())
+        do throws(FileDescriptor.Failure) {
+            try DurableFile.replace(target, identity.fileContent())
         } catch {
             throw self.error("it cannot be written: \(error.reason)")
         }

@@ -100,7 +100,7 @@ package struct BlockList: Sendable {
     private static func open(_ path: String) throws(Failure) -> FileBytes {
         let descriptor = unsafe Glibc.open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
         guard descriptor >= 0 else {
-            let reason = SmallFile.Failure(code: errno).reason
+            let reason = FileDescriptor.Failure(errno).reason
             throw Failure(description: "\(path) cannot be read: \(reason); restore it, or create it empty")
         }
         let file = FileBytes(descriptor: descriptor, name: path, closesDescriptor: true)
