@@ -116,7 +116,6 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     ) throws -> (Engine, RunOptions, CrawlPlan, CrawlState?) {
         var list = try StartList(
             urls: urls, from: seeds.from, isList: seeds.list, isPersistent: !storage.noState)
-        let named = list.seeds
         var (plan, state, goesOn) = try openState(list, held: held)
         let suffixes = try state?.chooseSuffixList(isResumed: goesOn)
         plan = plan.datingOutputs()
@@ -128,14 +127,15 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         let added = try state?.adoptAddedSeeds(into: &plan, isResumed: goesOn, isFresh: storage.fresh)
         let engine: Engine
         // The last process may have died after it recorded a list, but before its store knew of it.
-        let hasSeeds = !named.isEmpty || seeds.sitemap || plan.seedFiles != nil
+        let hasSeeds = !list.seeds.isEmpty || seeds.sitemap || plan.seedFiles != nil
         var options = RunOptions(maxTimeMs: try maxTimeMs(), startsAgain: goesOn && hasSeeds)
         options.history.confirmsRemovals = changeOptions.confirmRemovals
         options.history.adoptsRows = changeOptions.adoptRows
         printProgress(of: &options)
         options.hostOrders = try state.map { HostOrders(try CrawlOverrides(state: $0.path).read()) }
         do {
-            let configuration = try plan.engineConfiguration(over: try plan.settings(), state: state?.path)
+            var configuration = try plan.engineConfiguration(over: try plan.settings(), state: state?.path)
+            if storage.restartOutputs { configuration.store.restartsOutputs = true }
             try plan.warnAboutSpiderPoliteness(configuration)
             let pipe = plan.pipe(of: list)
             let seedFiles = try pipe == nil ? plan.openSeedFiles(adding: &list, in: state?.path) : []
@@ -153,7 +153,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             let isBegun = goesOn && state.map { StoredRun.hasBegunOutput($0.path) } ?? false
             if isBegun { try state?.requireUnrecordedArchives(outputs.localArchives) }
             var appended = isBegun ? plan.outputs : try continued + plan.appendedSpiderFeeds()
-            if plan.continuesArchives == true { appended += outputs.localArchives }
+            if plan.continuesArchives == true { appended += outputs.continuedByPasses }
             options.outputDirectories = [plan.content?.markdownDirectory].compactMap(\.self)
             options.replacedFiles = outputs.replacedFiles(appending: appended)
             let sinks = try outputs.sinks(
@@ -333,7 +333,14 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             summary = try await engine.run(options)
         } catch {
             await progress.end()
-            if areOutputsRefused.callback == true { try state?.restorePaths(in: plan) }
+            if areOutputsRefused.callback == true, let state {
+                try state.restorePaths(in: plan)
+                switch error {
+                case .sink(.changed), .sink(.refused):
+                    throw ExitError(error.exitCode, error.description + Self.restartAdvice(state))
+                default: break
+                }
+            }
             if case .stuck = error {
                 // An orderly exit would wait for the thread that is stuck.
                 Terminal.printError("mocra: \(error.description + Self.wayOn(error, state))")
@@ -451,8 +458,15 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         return switch error {
         case .store(.corrupt): ", or start again with --fresh"
         case .store(.locked), .store(.format), .store(.foreign): ""
+        case .sink(.refused(_, SinkError.disturbedReason)):
+            "; restore it and resume" + restartAdvice(state)
         default: "; progress is saved, resume with `mocra crawl --resume \(state.path)`"
         }
+    }
+
+    private static func restartAdvice(_ state: CrawlState) -> String {
+        "; to start that name again, move away any file that has it, and run"
+            + " `mocra crawl --resume \(state.path) --restart-outputs`"
     }
 
     func itemsGoToTerminal(_ plan: CrawlPlan) -> Bool {
@@ -469,6 +483,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             // With 2>&1, the lines below would otherwise land inside a summary that exceeds the buffer.
             fflush(nil)
         }
+        shown.progress.joinIncompleteOutputs()
         guard reporting.quiet else { return Terminal.printError(shown.text()) }
         for warning in shown.warnings { Terminal.printError("mocra: warning: \(warning)") }
         if shown.exitCode == ExitError.failed {

@@ -54,6 +54,7 @@ struct ConfigurationTests {
             ("channel_config.capacity", "1024", nil), ("channel_config.backend", "memory", nil),
             ("node.data_dir", "./data", nil), ("store.sync_mode", "fsync", nil),
             ("store.block_cache_mb", "-", nil), ("store.wal_bytes_max", "536870912", "bytes"),
+            ("store.restart_outputs", "false", nil),
             ("store.disk_reserve", "1073741824", "bytes"), ("store.retention.crawl_log", "2592000", "s"),
             ("store.retention.dead_letters", "-", "s"), ("store.retention.runs", "2592000", "s"),
             ("crawler.task_concurrency", "8", nil), ("api.bind", "127.0.0.1", nil), ("api.port", "-", nil),

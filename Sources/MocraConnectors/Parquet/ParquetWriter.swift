@@ -30,7 +30,7 @@ internal import Synchronization
             memory.map { fcntl($0.file.number, F_DUPFD_CLOEXEC, 0) }
             ?? (unsafe open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW | (creating ? O_CREAT : 0), 0o666))
         guard descriptor >= 0 else {
-            throw .cannotOpen(path: path, reason: SmallFile.Failure(code: errno).reason)
+            throw .cannotOpen(path: path, reason: FileDescriptor.Failure(errno).reason)
         }
         // A file system without locks fails with another code.
         if flock(descriptor, LOCK_EX | LOCK_NB) != 0, errno == EWOULDBLOCK {
@@ -131,6 +131,10 @@ internal import Synchronization
 
     // MARK: Queries
 
+    func watch(at path: String) -> FileWatch? {
+        FileWatch(state.withLock { $0.descriptor }, path: path, isAppendOnly: false)
+    }
+
     var rowCount: UInt64 { counts.rows }
 
     /// Where the last row group ends.
@@ -193,7 +197,7 @@ extension SinkError {
         let isFull = [ENOSPC, EDQUOT, EFBIG].contains(code)
         self =
             isFull
-            ? .diskFull(path: path) : .cannotWrite(path: path, reason: SmallFile.Failure(code: code).reason)
+            ? .diskFull(path: path) : .cannotWrite(path: path, reason: FileDescriptor.Failure(code).reason)
     }
 
     static func damagedParquet(_ path: String) -> SinkError {
