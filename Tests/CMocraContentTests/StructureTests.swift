@@ -46,7 +46,8 @@ struct StructureTests {
     @Test(
         "documents and facts are kept anywhere in the main landmark, but not in the site's sidebar",
         arguments: [
-            cards(".PDF?v=2"), cards("?file=a.docx"), "<dl><dt>Fee<dd>£85<dt>Place<dd>Leeds</dl>",
+            cards(".PDF?v=2"), cards("?file=a.docx"), cards(".pdf/view"),
+            "<dl><dt>Fee<dd>£85<dt>Place<dd>Leeds</dl>",
             "<ul><li>Fee: £85<li>Place: Leeds<li>Date: 3 May</ul>",
             "<table><tr><th>Fee<td>£85<tr><th>Place<td>Leeds</table>",
         ])
@@ -60,6 +61,18 @@ struct StructureTests {
     @Test("teasers of other pages are still dropped", arguments: [".html", ".pdfs", ".doc.test/"])
     func teasers(suffix: String) {
         #expect(!page(article(cards(suffix))).has("Leeds"))
+    }
+
+    @Test("a host's name is no document")
+    func hosts() {
+        #expect(!page(article(cards(".pdf/").replacing("href='/", with: "href='https://a"))).has("Leeds"))
+    }
+
+    @Test("a table of labels and values needs no heading", arguments: ["th", "td"])
+    func factTable(label: String) {
+        let aside = "<aside><table><tr><\(label)>Fee<td>£85<tr><\(label)>Place<td>Leeds</table></aside>"
+        #expect(page(article() + aside).has("Leeds"))
+        #expect(!page(article(), outside: aside).has("Leeds"))
     }
 
     @Test("an icon that repeats on each line makes no teaser")

@@ -111,6 +111,14 @@ static bool names_component(byte_span name) {
            span_is(name, "data-component") || span_is(name, "itemtype");
 }
 
+static byte_span without_host(byte_span url) {
+    size_t at = span_starts(url, "https:") ? 6 : span_starts(url, "http:") ? 5 : 0;
+    if (!span_starts(span_from(url, at), "//")) return url;
+    at += 2;
+    while (at < url.length && url.data[at] != '/' && url.data[at] != '?' && url.data[at] != '#') at++;
+    return span_from(url, at);
+}
+
 // The file's name may be in the path or in the query.
 static bool names_document(byte_span url) {
     static const char *const suffixes[] = {"pdf",  "doc", "docx", "odt", "rtf",  "epub", "xls",
@@ -119,7 +127,7 @@ static bool names_document(byte_span url) {
         url = span_from(url, (size_t)(dot - url.data) + 1);
         size_t length = 0;
         while (length < url.length && (uint8_t)(span_lower(url.data[length]) - 'a') < 26) length++;
-        if (length < url.length && strchr("?#&; ", url.data[length]) == NULL) continue;
+        if (length < url.length && strchr("/?#&; ", url.data[length]) == NULL) continue;
 #pragma unroll
         for (size_t at = 0; at < sizeof suffixes / sizeof *suffixes; at++)
             if (span_is((byte_span){url.data, length}, suffixes[at])) return true;
@@ -136,7 +144,7 @@ static void read_attribute(select_classifier *classifier, byte_span name, byte_s
         box->hints |= MOCRA_HINT(LINK);
         box->links_to_fragment = span_starts(value, "#") || span_starts(value, "javascript:");
         box->links_to_host = span_starts(value, "http") || span_starts(value, "//");
-        box->links_to_document |= names_document(value);
+        box->links_to_document |= names_document(without_host(value));
     } else if (span_is(name, "download") || (span_is(name, "type") && span_is(value, "application/pdf"))) {
         box->links_to_document |= box->element == MOCRA_HTML_A;
     } else if (span_is(name, "id") || names_component(name)) {

@@ -105,7 +105,10 @@ static bool labels_fields(const select_choice *choice, const select_block *block
 
 static bool is_plain_list(const select_box *box, const select_box_state *state) {
     if (box->totals.link_size > box->totals.size / 4) return false;
-    if (box->element == MOCRA_HTML_DL) return state->paragraphs > LIST_LINES_MIN && box->totals.controls == 0;
+    bool has_pairs = box->element == MOCRA_HTML_TABLE && state->is_data && state->cells <= 2 * state->rows &&
+                     state->cells + 1 >= 2 * state->rows;  // One row may be a title.
+    if (box->element == MOCRA_HTML_DL || has_pairs)
+        return state->paragraphs > LIST_LINES_MIN && box->totals.controls == 0;
     return (box->element == MOCRA_HTML_UL || box->element == MOCRA_HTML_OL) &&
            state->items >= LIST_LINES_MIN && state->paragraphs >= LIST_LINES_MIN &&
            box->totals.blocks <= 3 * state->items && box->totals.words >= 2 * state->items;

@@ -23,6 +23,7 @@ extension RunPlan {
             BlockWatch(context),
             UsageOutput(usage),
             FileStage(context, usage),
+            LostDirectories(context, options),
             OutputHoldStage(context),
             LocalOutput(context, options.partOutput),
             // These three read the final verdict and all gaps, so a new feature goes above them.

@@ -45,10 +45,13 @@ enum ListURL {
         return resultWords.contains(where: path.contains)
     }
 
-    /// Whether a URL looks like a search, and has no page number that the next request could count up.
+    /// Whether a URL may be a search, and has no page number that the next request could count up.
+    ///
+    /// One with an id usually names a record, and so must also look like a search.
     static func opensSearch(_ url: WebURL) -> Bool {
         guard !parts(of: url).isNumbered else { return false }
-        return url.path.lowercased().contains("search")
+        let hasID = url.queryParameters.contains { $0.name.lowercased().hasSuffix("id") }
+        return !hasID || url.path.lowercased().contains("search")
             || url.queryParameters.contains { termNames.contains($0.name.lowercased()) }
     }
 

@@ -91,6 +91,7 @@ package final class FileWriter: @unchecked Sendable {
             return try TemporaryFiles.unnamed(key: DataKeys.isActive ? DataKeys.ephemeralKey : nil)
         }
         if DataKeys.key(for: directory + "/" + name.last) != nil { throw Failure(DataKeys.unsupportedCode) }
+        DirectoryWatch.check(directory)
         try DurableFile.makeDirectories(directory)
         let unnamed = unsafe mocra_file_create_unnamed(directory)
         guard unnamed == -EOPNOTSUPP || unnamed == -EISDIR else { return try FileDescriptor(owning: unnamed) }
@@ -108,6 +109,7 @@ package final class FileWriter: @unchecked Sendable {
     }
 
     private func findExisting(for bytes: [UInt8]) throws(Failure) -> (file: SavedFile, isSame: Bool)? {
+        DirectoryWatch.check(directory)
         try DurableFile.makeDirectories(directory)
         let parents = try makeParents()
         for attempt in 0..<FileName.attemptsMax {
@@ -115,6 +117,7 @@ package final class FileWriter: @unchecked Sendable {
             let path = "\(directory)/\(relative)"
             guard let status = Self.status(of: path) else { return nil }
             guard isOwn(path) else { continue }
+            DirectoryWatch.noteFile(in: directory)
             var hasher = ContentHasher()
             hasher.update(bytes.span)
             let file = SavedFile(
@@ -144,6 +147,7 @@ package final class FileWriter: @unchecked Sendable {
             }
             guard isPlaced || isUnmarkedCopy(path, hash: hash) else { continue }
             try DurableFile.syncDirectory(parent)
+            DirectoryWatch.noteFile(in: directory)
             return SavedFile(
                 directory: directory, path: (parents + [last]).joined(separator: "/"), size: size, hash: hash,
                 isRenamed: attempt > 0 || parents != name.directories)

@@ -17,7 +17,7 @@ package struct FileWatch: Sendable {
     private let resolvedPath: String
     private let isAppendOnly: Bool
     private let inode: ino_t
-    /// Set for a standard stream that leads to a named file. Whoever opened it may rename or cut that.
+    /// Set for a standard stream that leads to a named file. Whoever opened it may rename that.
     private let watchesLinks: Bool
     private var length: Int
     private var sample: (offset: Int, bytes: [UInt8]) = (0, [])
@@ -35,7 +35,7 @@ package struct FileWatch: Sendable {
         self.isAppendOnly = isAppendOnly
         resolvedPath = FilePaths.resolved(path) ?? path
         inode = status.st_ino
-        length = status.st_size
+        length = watchesLinks ? 0 : status.st_size
         takeSample()
     }
 
@@ -44,7 +44,7 @@ package struct FileWatch: Sendable {
     /// - Parameter comparing: Whether to compare the sample even if the file seems unchanged.
     package func check(comparing: Bool = false) throws(SinkError) {
         if watchesLinks {
-            guard ownStatus?.st_nlink == 0 else { return }
+            guard let status = ownStatus, status.st_nlink == 0 || status.st_size < length else { return }
         } else if isIntact(at: path, comparing) || isIntact(at: resolvedPath, comparing) {
             return
         }
@@ -53,9 +53,9 @@ package struct FileWatch: Sendable {
 
     /// These bytes were appended.
     mutating func noteAppend(of bytes: [UInt8]) throws(SinkError) {
-        guard !watchesLinks else { return }
         let end = lseek(descriptor, 0, SEEK_CUR)
         // The file may have been cut between the check and the write.
+        if watchesLinks, end >= 0, end < length + bytes.count { throw .disturbed(path) }
         if end != length + bytes.count { try check(comparing: true) }
         let last = Array(bytes.suffix(Self.sampleBytes))
         length = end

@@ -71,9 +71,9 @@ def test_a_parquet_file_does_not_replace_one_that_has_taken_its_name(lab):
     assert len(urls_in(lab.directory / "a.parquet")) == 10
 
 
-@pytest.mark.parametrize(("how", "expected"), [("rename", 0), ("compress", 1)])
-def test_the_file_of_standard_output_may_be_renamed_but_not_deleted(lab, how, expected):
-    with (lab.directory / "a.jsonl").open("w") as file:
+@pytest.mark.parametrize(("how", "expected"), [("rename", 0), ("compress", 1), ("cut", 1)])
+def test_the_file_of_standard_output_may_be_renamed_but_not_deleted_or_cut(lab, how, expected):
+    with (lab.directory / "a.jsonl").open("a") as file:
         code, said = crawl_while(lab, "a.jsonl", DISTURBANCES[how], "--no-state", stdout=file)
     assert code == expected, said
 
@@ -130,12 +130,15 @@ def is_refused_without_files(lab):
     return b"no longer contains" in subprocess.run(command, cwd=lab.directory, capture_output=True).stderr
 
 
-@pytest.mark.parametrize(("output", "other"), [("a.jsonl", "a.jsonl"), ("a.sqlite", "a.sqlite-wal")])
+@pytest.mark.parametrize(
+    ("output", "other"), [("a.jsonl", "a.jsonl"), ("a.sqlite", "a.sqlite-wal"), ("a.warc.gz", "a.cdxj")]
+)
 def test_a_restart_destroys_no_file(lab, output, other):
     begin(lab, f"-o={output}")
     (lab.directory / output).unlink()
     write(lab, other, "mine\n")
-    assert other in run(lab, *FINISH, "--restart-outputs", code=1).stderr
+    said = run(lab, *FINISH, "--restart-outputs", code=1).stderr
+    assert other in said and ("name plus -wal" in said) == other.endswith("-wal")
     assert (lab.directory / other).read_text() == "mine\n"
 
 
@@ -143,3 +146,12 @@ def test_dated_outputs_share_one_warning(lab):
     begin(lab, "-o=1.jsonl")
     run(lab, "crawl", "--resume=state", "--max-pages=5", "-o=2.jsonl", code=4)
     assert run(lab, *FINISH, "--quiet", "-o=3.jsonl").stderr.count("output_incomplete") == 1
+
+
+def test_a_markdown_directory_that_is_removed_during_a_crawl_is_reported(lab):
+    def remove(_):
+        wait_until("the files", lambda: len(list(lab.directory.rglob("*.md"))) >= 2)
+        (lab.directory / "pages").rename(lab.directory / "old")
+
+    _, said = crawl_while(lab, "a.jsonl", remove, "--no-state", "-o=a.jsonl", "--markdown-dir=pages")
+    assert "output_incomplete" in said, said

@@ -20,18 +20,19 @@ def parse(self, response, term=None):
 """
 COOKIE = {"Set-Cookie": "sid=1"}
 LINK = "<a href='?page=2'>next</a>"
+FULL_LINK = "<a href='?city=TERM&page=1'>first</a>"
 
 
 def search(lab, name, link, terms=TERMS):
-    held = {}
+    held, key = {}, name.rpartition("&")[2]
     begun = set()
 
     def answer(request):
         held.update(request.query)
-        term = request.query.get(name, held[name])
+        term = request.query.get(key, held[key])
         begun.add(term)
         wait_until("all searches at once", lambda: len(begun) == len(terms))
-        return page(f"<p>{term} {request.query.get('page', 1)}</p>{link}", **COOKIE)
+        return page(f"<p>{term} {request.query.get('page', 1)}</p>{link.replace('TERM', term)}", **COOKIE)
 
     body = SPIDER.format(url=f"{site(lab, answer).url}/teas?{name}", terms=terms)
     run = crawl(lab, write_spider(lab, body), "--concurrency", 4)
@@ -41,7 +42,9 @@ def search(lab, name, link, terms=TERMS):
     return run
 
 
-@pytest.mark.parametrize(("name", "link"), [("kind", LINK), ("q", "")])
+@pytest.mark.parametrize(
+    ("name", "link"), [("kind", LINK), ("city", ""), ("id=1&q", ""), ("city", LINK + FULL_LINK)]
+)
 def test_each_search_gets_its_own_pages_with_one_call_for_each(lab, name, link):
     run = search(lab, name, link)
     expected = [(term, f"{term} {number}") for term in TERMS for number in (1, 2)]
@@ -51,7 +54,7 @@ def test_each_search_gets_its_own_pages_with_one_call_for_each(lab, name, link):
 
 @pytest.mark.parametrize(("terms", "warnings"), [(TERMS, ["shared_search"]), (["tea"], [])])
 def test_searches_that_only_the_callback_reveals_are_reported(lab, terms, warnings):
-    assert search(lab, "kind", "", terms).warnings == warnings
+    assert search(lab, "kind_id", "", terms).warnings == warnings
 
 
 def test_other_start_urls_with_a_query_are_fetched_once_and_concurrently(lab):

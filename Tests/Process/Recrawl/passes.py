@@ -163,6 +163,10 @@ def test_a_lost_markdown_directory_is_named_until_it_is_filled(lab):
     assert [warns(), warns(), warns("--write-unchanged")] == [True, True, False]
     assert set(lab.directory.rglob("*.md")) == files
     assert [warns(), warns()] == [False, False]
+    for file in files:
+        file.unlink()
+    (lab.directory / "pages/README.md").write_text("# Our pages\n")
+    assert warns()
 
 
 def test_a_table_that_missed_passes_is_named_until_it_is_filled(lab):

@@ -1,3 +1,4 @@
+import FoundationEssentials
 import MocraFastPath
 
 /// A page's file in `--markdown-dir`.
@@ -13,8 +14,27 @@ struct MarkdownFile: Sendable {
     /// Whether a file has the front matter that mocra writes for this URL.
     private func isOwn(_ file: [UInt8]) -> Bool {
         let found = Self.frontMatter(of: file)
-        return found.first == Self.frontMatter(of: text).first
-            && found.contains { $0.starts(with: "content_hash: \"".utf8) }
+        return found.first == Self.frontMatter(of: text).first && Self.hasHash(found)
+    }
+
+    private static func hasHash(_ frontMatter: [ArraySlice<UInt8>]) -> Bool {
+        frontMatter.contains { $0.starts(with: "content_hash: \"".utf8) }
+    }
+
+    /// Whether a directory has any page's file, at any depth. Symbolic links in it are not followed.
+    static func exists(below directory: String) -> Bool {
+        let names = (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []
+        for name in names where !name.hasPrefix(".") {
+            let path = directory + "/" + name
+            guard (try? FileManager.default.destinationOfSymbolicLink(atPath: path)) == nil else { continue }
+            if name.hasSuffix(".md"), let file = FileManager.default.contents(atPath: path),
+                hasHash(frontMatter(of: [UInt8](file)))
+            {
+                return true
+            }
+            if exists(below: path) { return true }
+        }
+        return false
     }
 
     /// Its lines, of which the first has the URL. git may have changed their ends.

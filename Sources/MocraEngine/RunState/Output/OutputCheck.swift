@@ -192,10 +192,19 @@ struct OutputCheck {
         }
         guard let path = lostFile(of: sink, record) else { return }
         // SQLite and Parquet keep their latest rows beside the file, and a restart would delete those.
-        if let rest = [path + "-wal", path + ".spool"].first(where: ExistingFile.hasContent) {
+        for suffix in ["-wal", ".spool"] where ExistingFile.hasContent(path + suffix) {
+            let rest = path + suffix
             throw .refused(
                 place: path.debugDescription,
-                reason: "\(rest.debugDescription) has the latest rows of the earlier file: move it away too")
+                reason:
+                    "\(rest.debugDescription) has the latest rows of the earlier file: move it beside that"
+                    + " file, under that file's name plus \(suffix)")
+        }
+        let index = WARCFiles.indexPath(path)
+        if sink is WARCSink, files?.numbered == nil, ExistingFile.hasContent(index) {
+            throw .refused(
+                place: path.debugDescription,
+                reason: "\(index.debugDescription) is the index of the earlier file: move it away too")
         }
         restartedOutputs.append(name)
         record.items = 0

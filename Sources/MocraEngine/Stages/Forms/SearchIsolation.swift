@@ -67,6 +67,6 @@ final class SearchIsolation: ResponseStage, VerdictStage {
             $0.requestTarget != url.requestTarget && ListURL.mayContinue(url, with: $0, isOnAnyPath: false)
         }
         if pages.isEmpty { return ListURL.opensSearch(url) }
-        return pages.allSatisfy { ListURL.dropsTerm(of: url, in: $0) }
+        return pages.contains { ListURL.dropsTerm(of: url, in: $0) }
     }
 }

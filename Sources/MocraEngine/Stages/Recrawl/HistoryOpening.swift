@@ -124,8 +124,7 @@ struct HistoryOpening {
             }
         }
         for directory in options.outputDirectories where !isFirst {
-            let names = (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []
-            if names.allSatisfy({ $0.hasPrefix(".") || $0 == "lost+found" }) { row.lacksFiles = true }
+            if !MarkdownFile.exists(below: directory) { row.lacksFiles = true }
             guard row.lacksFiles else { continue }
             lostFiles.append(
                 CrawlWarning(
