@@ -124,7 +124,7 @@ import Testing
 
     @Test(
         "a store with an unsupported format version is refused and left unchanged",
-        arguments: [(1, "older"), (5, "newer"), (Int(UInt32.max), "newer")])
+        arguments: [(1, "older"), (StoreFormat.current + 1, "newer"), (Int(UInt32.max), "newer")])
     func refusesOtherFormats(version: Int, word: String) throws {
         let place = try StorePlace()
         let store = try place.open()
