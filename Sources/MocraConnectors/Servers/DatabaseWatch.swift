@@ -19,6 +19,8 @@ struct DatabaseWatch {
         else { return nil }
         path = address.database
         self.file = file
+        // SQLite itself says what is wrong with a file that is no database.
+        guard isIntact else { return nil }
     }
 
     /// A smaller file alone proves nothing, since a user may vacuum it.
