@@ -104,7 +104,7 @@ def test_waiting_links_survive_a_backup_and_a_dropped_shard(lab):
 
 
 def test_waiting_links_move_to_a_node(lab):
-    web, node = WideWeb(lab), start_node(lab)
+    web, node = WideWeb(lab), start_node(lab, SMALL)
     web.leave_waiting_links(lab)
     assert "resume it here" in move(lab, node, code=2).stderr
     crawl(lab, "--resume", lab.directory / "state", f"--max-pages={len(web.requests) + 300}", code=4)

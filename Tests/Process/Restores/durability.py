@@ -2,6 +2,7 @@
 
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 from Commands.histories import make_site
@@ -86,6 +87,8 @@ def test_backups_and_restores_are_durable_before_anything_relies_on_them(lab):
         return next(backups.glob("2*")), take_calls(lab)
 
     old, _ = back_up()
+    # A backup is named after its second.
+    wait_until("the next second", lambda: time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()) > old.name)
     new, calls = back_up()
     deleted = [call == "unlink" and path.is_relative_to(old) for call, path, _ in calls].index(True)
     assert check_published(calls, new) < deleted
