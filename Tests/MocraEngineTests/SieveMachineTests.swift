@@ -37,6 +37,14 @@ import Testing
         #expect(begins(machine([.overfull], links: 10_000)))
     }
 
+    @Test(arguments: [(200, true), (100_000, false)])
+    func `the votes of a hundred pages wait only in a long crawl`(earlierPages: Int, isDue: Bool) {
+        var machine = SieveMachine(laneCount: 1, bytesMax: 1_000_000, earlierPages: earlierPages)
+        machine.supplyChanged(from: .short, to: .overfull)
+        for _ in 0..<100 { machine.add(links: 1, bytes: 100, areAllRefused: false, at: start) }
+        #expect(begins(machine) == isDue)
+    }
+
     @Test func `a full batch behind a running one holds pages back, unless the lanes stop`() {
         var machine = machine([.overfull], links: 10_000)
         _ = machine.beginsBatch(queued: 0, at: start)

@@ -153,7 +153,8 @@ import Testing
             try WaitingLinks.forEach(in: store) { waiting += $0.row.links.compactMap($0.row.url) }
         }
         let run = try StoredRun(reading: state)
-        let history = try run.history(of: try #require(waiting.last { $0.host.hasPrefix("n") }))
+        let history = try run.history(
+            of: try #require(waiting.last { Set(urls.dropFirst(Self.firstPages + 1)).contains($0.href) }))
         #expect(history.map(\.fate) == [.queued(notBefore: nil, tries: 0)])
         #expect(history.first?.referrers.reachesSeed == true)
         await run.close()

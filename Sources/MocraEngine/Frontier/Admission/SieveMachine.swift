@@ -2,7 +2,7 @@ import MocraFastPath
 
 /// Decides which links to other hosts may wait, and when the waiting ones are admitted as a batch.
 ///
-/// A link may wait only while no lane could fetch it anyway. The batch grows with the queue, so that the
+/// A link may wait only while no lane could fetch it anyway. The batch grows with the crawl, so that the
 /// order of a small crawl does not suffer from late votes.
 struct SieveMachine: Sendable {
     /// How much work a lane has.
@@ -25,6 +25,9 @@ struct SieveMachine: Sendable {
     /// The upper bound keeps a stop and a resume within seconds.
     private static let batchLinks: ClosedRange<Int> = 1_024...262_144
     private static let queuedPerLink: Int = 16
+    /// Votes wait for at most a quarter of the pages so far, or for `pagesMin`.
+    private static let earlierPagesPerPage: Int = 4
+    private static let pagesMin: Int = 32
 
     private(set) var isAdmitting: Bool = false
     /// The links that wait for the next batch.
@@ -34,10 +37,13 @@ struct SieveMachine: Sendable {
     var bytesMax: Int
     /// The number of lanes with each `Supply`.
     private var lanes: [3 of Int]
-    private var hasAcceptedLinks: Bool = false
+    /// The pages whose accepted links wait, and those before them.
+    private var pages: Int = 0
+    private var earlierPages: Int
     private var dueAt: LoopInstant?
 
-    init(laneCount: Int, bytesMax: Int) {
+    init(laneCount: Int, bytesMax: Int, earlierPages: Int = 0) {
+        self.earlierPages = earlierPages
         lanes = [laneCount, 0, 0]
         self.bytesMax = bytesMax
     }
@@ -62,22 +68,22 @@ struct SieveMachine: Sendable {
     mutating func add(links count: Int, bytes size: Int, areAllRefused: Bool, at now: LoopInstant) {
         links += count
         bytes += size
-        if !areAllRefused { hasAcceptedLinks = true }
+        if !areAllRefused { pages += 1 }
         dueAt = dueAt ?? now.advanced(byMs: Self.ageMsMax)
     }
 
     /// Whether to admit the waiting links now. `batchEnded` must then follow.
     mutating func beginsBatch(queued: Int, at now: LoopInstant) -> Bool {
         guard !isAdmitting, let dueAt else { return false }
-        let mayWait = intake == .all || intake == .outOfScope && !hasAcceptedLinks
-        guard
-            !mayWait || isFull || now >= dueAt
-                || links >= max(Self.batchLinks.lowerBound, queued / Self.queuedPerLink)
-        else { return false }
+        let mayWait = intake == .all || intake == .outOfScope && pages == 0
+        let isLarge =
+            links >= max(Self.batchLinks.lowerBound, queued / Self.queuedPerLink)
+            || pages >= max(Self.pagesMin, earlierPages / Self.earlierPagesPerPage)
+        guard !mayWait || isFull || isLarge || now >= dueAt else { return false }
         isAdmitting = true
         links = 0
         bytes = 0
-        hasAcceptedLinks = false
+        earlierPages += exchange(&pages, with: 0)
         self.dueAt = nil
         return true
     }

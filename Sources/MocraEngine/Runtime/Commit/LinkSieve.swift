@@ -31,7 +31,9 @@ final class LinkSieve: Sendable {
         self.partitions = partitions
         self.coordinator = coordinator
         bytesMax = partitions.all.reduce(0) { $0 + $1.frontier.seen.bytesMax } / Self.memoryParts
-        let machine = SieveMachine(laneCount: partitions.all.count, bytesMax: bytesMax)
+        let machine = SieveMachine(
+            laneCount: partitions.all.count, bytesMax: bytesMax,
+            earlierPages: partitions.all[0].frontier.pagesAtOpening)
         state = Mutex(State(machine: machine, shared: partitions.all[0].frontier.seen.sharedBudget))
     }
 
