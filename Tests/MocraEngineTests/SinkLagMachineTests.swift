@@ -44,6 +44,14 @@ struct SinkLagMachineTests {
         }
         set.noteCommits(waiting: waiting, fetching: fetching, lanes: lanes, at: start)
         #expect((set.admit(at: start.advanced(byMs: 500), canFetchRobots: true) != nil) == grows)
+        let lane = AdmissionMachine(
+            process: ProcessMachine(LoadLimitMachine(limitMax: 1_536, .run(lanes: lanes))))
+        let sample = AdmissionMachine.Sample(
+            inFlight: fetching, queued: 500, isHeldByStore: set.isHeldByStore)
+        #expect(
+            lane.limit(.init(busyWorkers: 100), sample, at: start) { .sites } == (grows ? .sites : .store))
+        set.sample(isLimitedByCPU: true)
+        #expect(!set.isHeldByStore)
         #expect(set.admit(at: start.advanced(byMs: 15_000), canFetchRobots: true) != nil)
     }
 

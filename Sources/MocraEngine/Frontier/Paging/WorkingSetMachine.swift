@@ -88,6 +88,8 @@ struct WorkingSetMachine: Sendable {
     /// Hosts whose requests are to be unloaded. Each stays listed until `unloaded`.
     private(set) var finished: [Int] = []
     private(set) var memberCount = 0
+    /// Whether `noteCommits` has limited the set since the last `sample`.
+    private(set) var isHeldByStore: Bool = false
 
     /// Nil if all hosts are equal.
     let weights: DomainWeights?
@@ -229,6 +231,7 @@ struct WorkingSetMachine: Sendable {
 
     /// Updates `cpuPressure`. Call it once a second.
     mutating func sample(isLimitedByCPU: Bool) {
+        isHeldByStore = false
         let change = isLimitedByCPU ? Self.cpuPressureStep : -1
         cpuPressure = min(max(0, cpuPressure + change), Self.cpuPressureMax)
     }
@@ -242,6 +245,7 @@ struct WorkingSetMachine: Sendable {
     {
         let floor = max(Self.unrankedHostsMax, Self.commitPages / lanes)
         guard weights != nil, waiting >= floor, waiting > fetching else { return }
+        isHeldByStore = true
         growth.shrink(to: max(floor, memberCount - (waiting - max(floor, fetching))), at: now())
     }
 

@@ -33,6 +33,8 @@ struct AdmissionMachine {
         var isLoopBusy: Bool = false
         /// Whether the loops and the store's threads together fill their cores.
         var isProcessBusy: Bool = false
+        /// Whether the working set stays small because its pages wait for the store.
+        var isHeldByStore: Bool = false
     }
 
     var process: ProcessMachine
@@ -60,6 +62,7 @@ struct AdmissionMachine {
         }
         if process.sinkWaits > sample.inFlight { return .sink }
         if let shortage { return shortage }
+        if sample.isHeldByStore { return store }
         let isExhausted = facts.busyWorkers >= process.load.limitMax
         if isExhausted || sample.queued == 0, 2 * process.commitWaits > facts.busyWorkers { return store }
         // The other workers without a fetch are parsing.

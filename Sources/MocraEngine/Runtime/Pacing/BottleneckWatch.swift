@@ -67,7 +67,8 @@ final class BottleneckWatch {
         var sample = AdmissionMachine.Sample(
             inFlight: lane.statistics.inFlight, queued: lane.frontier.ledger.queued, pathLimit: windowLimit,
             isLoopBusy: isBusy(us: (loop?.busyUs ?? 0) - busyUs),
-            isProcessBusy: isBusy(us: (clock() - processUs) / lane.context.limits.laneCount))
+            isProcessBusy: isBusy(us: (clock() - processUs) / lane.context.limits.laneCount),
+            isHeldByStore: lane.frontier.workingSet.isHeldByStore)
         if sample.pathLimit == nil, !sample.isLoopBusy {
             if lane.frontier.lookups.isBackedUp, loop?.hasWindowQueue != true { sample.pathLimit = .resolver }
             if lane.context.fetchRouter.proxies(of: nil)?.isExhausted == true { sample.pathLimit = .proxy }
