@@ -79,13 +79,13 @@ struct DomainOrderTests {
         }
     }
 
-    @Test(arguments: [(true, 0, 8), (true, 1, 8), (true, 2, 128), (false, 60, 6)])
-    func `when the crawl is CPU-bound, only high-priority domains get more pages per turn`(
-        isSeed: Bool, busySeconds: Int, expected: Int
+    @Test(arguments: [(false, 0, 32), (false, 1, 32), (false, 2, 128), (true, 60, 8)])
+    func `when the crawl is CPU-bound, visits get longer only if it will fetch all its domains`(
+        isOpen: Bool, busySeconds: Int, expected: Int
     ) {
-        let weights = DomainWeights()
+        let weights = DomainWeights(isOpen: isOpen)
         var set = WorkingSetMachine(poolSize: 1_024, weights: weights)
-        if isSeed { weights.addSeed(0) }
+        weights.addSeed(0)
         for host in 0..<100 {
             set.register(host, domain: UInt64(host))
             _ = set.added(to: host, needsRobots: false, at: start)

@@ -101,7 +101,7 @@ final class DomainWeights: Sendable {
     private let hasOtherDomains: Atomic<Bool> = Atomic(false)
     private let leader: Mutex<Leader> = Mutex(Leader())
     private let ranks: DomainRanks?
-    private let isOpen: Bool
+    let isOpen: Bool
 
     /// - Parameter isOpen: A closed crawl will fetch all its domains, so its visits are longer, to save
     ///   handshakes.

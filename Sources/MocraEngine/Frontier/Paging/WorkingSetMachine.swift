@@ -170,7 +170,7 @@ struct WorkingSetMachine: Sendable {
         hosts[host].startedAt = startedAt
         hosts[host].pages += 1
         weights?.charge(hosts[host].domain, isWasteful ? Self.wasteCost : 1)
-        if hosts[host].pages == hosts[host].visitPages, deservesFullVisit(host) {
+        if hosts[host].pages == hosts[host].visitPages, extendsVisits {
             hosts[host].visitPages = Int32(Self.visitPages)
         }
         guard
@@ -318,12 +318,9 @@ struct WorkingSetMachine: Sendable {
     }
 
     /// Whether to extend a short visit to `visitPages`. A handshake costs the CPU time of several pages, so
-    /// short visits do not pay when CPU is scarce. A domain of low weight may be spam, so its visits stay
-    /// short.
-    private func deservesFullVisit(_ host: Int) -> Bool {
-        guard cpuPressure > Self.cpuPressureStep, let weights else { return false }
-        return weights[hosts[host].domain].weight >= DomainWeights.seedWeight
-    }
+    /// short visits do not pay when CPU is scarce. In an open crawl, thousands of domains would then run far
+    /// ahead of their shares, while the best ones wait.
+    private var extendsVisits: Bool { cpuPressure > Self.cpuPressureStep && weights?.isOpen == false }
 
     private func hasCandidate(_ canFetchRobots: Bool) -> Bool {
         waitingForPage.count > 0 || canFetchRobots && waitingForRobots.count > 0
