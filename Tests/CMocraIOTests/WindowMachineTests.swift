@@ -186,6 +186,30 @@ import Testing
         #expect((100...250).contains(window.size))
     }
 
+    @Test(arguments: [(0, false, true), (40, false, false), (0, true, false)])
+    func `the window grows again on a longer route, but not behind a queue that varies or drops packets`(
+        jitterMs: Int, isLossy: Bool, grows: Bool
+    ) {
+        var window = mocra_window()
+        unsafe mocra_window_init(&window, 1)
+        var retests = 0
+        for step in 1...UInt64(100) {
+            let delayNs = step < 4 ? 0 : UInt64(310 + retests % 2 * jitterMs) * 1_000_000
+            var sample = mocra_window_sample()
+            sample.in_flight = UInt32(window.size)
+            sample.is_full = true
+            sample.connects = 8
+            sample.handshake_ns = 30_000_000 + delayNs
+            sample.inspected = 4
+            sample.lossy = isLossy ? 1 : 0
+            sample.has_retest = window.retest_asked_ns == window.stepped_ns
+            sample.retest_ns = delayNs
+            if sample.has_retest { retests += 1 }
+            unsafe mocra_window_step(&window, &sample, step * UInt64(MOCRA_WINDOW_STEP_NS))
+        }
+        #expect((window.size > 200) == grows, "\(window.size)")
+    }
+
     @Test func theFetchConcurrencyLimitDoesNotGrowWhileItIsUnused() {
         var model = LinkModel(seed: 1)
         model.workers = 10

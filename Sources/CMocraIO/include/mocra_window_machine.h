@@ -7,6 +7,7 @@
 //   connects   SYNs are lost on the way to hosts that are alive, as behind a full NAT table.
 //   delay      Even the fastest TCP handshake takes far longer than it used to. Distant sites look the
 //              same, so the nearest address is retested, and compared with its own earlier round trip.
+//              If that has grown, but never varies and nothing is lost, the whole route has got longer.
 //   failures   Many fetches fail, and then succeed on a later attempt.
 //
 // The window grows while it is full and every signal is low, and shrinks when one is high. If half the load
@@ -107,6 +108,8 @@ typedef struct mocra_window {
     uint64_t retests_ns[2];
     uint64_t peaks_ns[2];
     uint64_t retested_ns;
+    uint64_t route_ns;         // the part of each retest that a longer route explains
+    uint32_t steady_retests;   // in a row, that agreed with the one before
     uint64_t retest_asked_ns;  // equal to `stepped_ns`: the driver is to begin a retest
     uint64_t queue_measured_ns;
     uint64_t queue_at_cut_ns;

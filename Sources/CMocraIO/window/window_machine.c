@@ -101,17 +101,37 @@ static uint64_t larger(uint64_t left, uint64_t right) {
     return left > right ? left : right;
 }
 
+// A queue varies with the load, or else is full and drops packets. A delay that does neither is a longer
+// route, and becomes part of the base. A faster handshake undoes that.
+static uint64_t without_route(mocra_window *window, uint64_t retest_ns, uint64_t now) {
+    if (retest_ns < window->route_ns) window->route_ns = retest_ns;
+    uint64_t delay = retest_ns - window->route_ns;
+    uint64_t last = window->retests_ns[0];
+    bool is_steady = delay >= QUEUE_NS && (delay > last ? delay - last : last - delay) <= delay / 32 &&
+                     now >= window->retested_ns + RETEST_NS / 2 && window->losses.part < 0.5 &&
+                     window->connects.part < 0.5 && window->stalls < 0.5;
+    window->steady_retests = is_steady ? window->steady_retests + 1 : 0;
+    if (window->steady_retests < 2) return delay;
+    window->route_ns = retest_ns;
+    uint64_t base = window->base_ns[0] < window->base_ns[1] ? window->base_ns[0] : window->base_ns[1];
+    if (base != UINT64_MAX) window->base_ns[0] = window->base_ns[1] = base + delay;
+    window->excess_ns = window->retests_ns[0] = window->near_ns = 0;
+    window->steady_retests = 0;
+    return 0;
+}
+
 // The queue is at most what the retests have met, plus whatever the excess has grown by since.
 static void measure_queue(mocra_window *window, const mocra_window_sample *sample, uint64_t now) {
     measure_excess(window, sample, now);
+    uint64_t retest_ns = sample->has_retest ? without_route(window, sample->retest_ns, now) : 0;
     uint64_t excess = window->queue_ns = window->excess_ns;
     window->peaks_ns[0] = larger(window->peaks_ns[0], excess);
     if (sample->has_retest) {
         // The queue that has slowed the start was only distance.
-        if (window->retested_ns == 0 && sample->retest_ns < QUEUE_NS / 4 && window->losses.part < 1.5)
+        if (window->retested_ns == 0 && retest_ns < QUEUE_NS / 4 && window->losses.part < 1.5)
             window->near_ns = 0;
         window->retests_ns[1] = window->retests_ns[0];
-        window->retests_ns[0] = sample->retest_ns;
+        window->retests_ns[0] = retest_ns;
         window->peaks_ns[1] = window->peaks_ns[0];
         window->peaks_ns[0] = 0;
         window->retested_ns = now;
@@ -123,7 +143,7 @@ static void measure_queue(mocra_window *window, const mocra_window_sample *sampl
     }
     bool matters = excess >= QUEUE_NS && (sample->is_full || sample->transfers >= TRANSFERS_MIN / 2);
     bool is_confirmed = window->retests_ns[0] >= QUEUE_NS && window->retests_ns[1] >= QUEUE_NS;
-    uint64_t pause_ns = is_confirmed ? 10 * RETEST_NS : RETEST_NS;
+    uint64_t pause_ns = is_confirmed && window->steady_retests == 0 ? 10 * RETEST_NS : RETEST_NS;
     if (matters && (window->retest_asked_ns == 0 || now >= window->retest_asked_ns + pause_ns))
         window->retest_asked_ns = now;
 }
