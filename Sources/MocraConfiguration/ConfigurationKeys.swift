@@ -204,10 +204,10 @@ extension EngineConfiguration {
         ConfigurationKey(
             "politeness.crawl_delay_max_ms",
             .number(\.politeness.crawlDelayMaxMs, 0...3_600_000, .milliseconds),
-            "Upper limit for the robots.txt Crawl-delay and for the adaptive delay."),
+            "Upper limit for the robots.txt Crawl-delay, the adaptive delay and a host's backoff."),
         ConfigurationKey(
             "politeness.adaptive", .boolean(\.politeness.adaptive),
-            "Increase the delay for a host that slows down or returns 429 or 503, until it recovers."),
+            "Slow or pause a host that slows down, times out or returns 429 or 503, until it recovers."),
     ]
 
     private static let frontierKeys: [ConfigurationKey] = [

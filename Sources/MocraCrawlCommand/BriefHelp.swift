@@ -24,8 +24,22 @@ enum BriefHelp {
         return lines.joined(separator: "\n")
     }
 
-    /// - Parameter words: The command line, which names the subcommand.
-    static func text(of root: any ParsableCommand.Type, words: some Sequence<String>) -> String {
+    /// Rewrites the error for an unknown option that is the start of a known one, such as `--out`.
+    static func completingOption(in message: String, of root: any ParsableCommand.Type) -> String? {
+        let parts = message.split(separator: "'")
+        guard parts.count > 1, parts[0] == "Unknown option ", parts[1].hasPrefix("--") else { return nil }
+        let (command, _) = subcommand(of: root, words: CommandLine.arguments.dropFirst())
+        let names = root.helpMessage(for: command, columns: 100_000).split(separator: "\n")
+            .filter { $0.hasPrefix("  -") }
+            .compactMap { $0.split(separator: " ").first { $0.hasPrefix("--") } }
+        return names.filter { $0.hasPrefix(parts[1]) }.min { $0.count < $1.count }.map {
+            "Unknown option '\(parts[1])'. Did you mean '\($0)'?"
+        }
+    }
+
+    private static func subcommand(of root: any ParsableCommand.Type, words: some Sequence<String>)
+        -> (command: any ParsableCommand.Type, name: String)
+    {
         var (command, path) = (root, [root._commandName])
         for word in words {
             guard let next = command.configuration.subcommands.first(where: { $0._commandName == word })
@@ -35,7 +49,12 @@ enum BriefHelp {
             command = next
             path.append(word)
         }
-        let name = path.joined(separator: " ")
+        return (command, path.joined(separator: " "))
+    }
+
+    /// - Parameter words: The command line, which names the subcommand.
+    static func text(of root: any ParsableCommand.Type, words: some Sequence<String>) -> String {
+        let (command, name) = subcommand(of: root, words: words)
         let full = unwrappingExamples(in: root.helpMessage(for: command, columns: screen.columns))
         let lines = full.split(separator: "\n", omittingEmptySubsequences: false)
         if lines.count <= screen.lines, lines.allSatisfy({ $0.count <= screen.columns }) { return full }
@@ -73,7 +92,11 @@ enum BriefHelp {
             }
         }
         return rows.map { label, text in
-            let ends = [". ", ": ", " (", "; "].compactMap { text.firstRange(of: $0)?.lowerBound }
+            // A mark between quotes is part of an example.
+            let ends = [". ", ": ", " (", "; "].flatMap { text.ranges(of: $0).map(\.lowerBound) }.filter {
+                end in
+                text[..<end].ranges(of: " '").last.map { text[$0.upperBound..<end].contains("'") } ?? true
+            }
             let start = text[..<(ends.min() ?? text.endIndex)]
             let gap = String(repeating: " ", count: max(2, nameColumns - label.count))
             return clipped(label + gap + (start.last == "." ? start.dropLast() : start))

@@ -213,7 +213,7 @@ extension CrawlCommand {
     }
 
     struct ReportOptions: ParsableArguments {
-        @Flag(help: "Print only warnings and errors.")
+        @Flag(name: .shortAndLong, help: "Print only warnings and errors.")
         var quiet = false
         @Flag(help: "Print the summary as one JSON object on standard output. Requires -o FILE.")
         var json = false

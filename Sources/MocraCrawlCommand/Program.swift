@@ -89,7 +89,8 @@ package enum Program {
                 isBrief ? BriefHelp.text(of: root, words: words) : BriefHelp.unwrappingExamples(in: message))
             exit(ExitError.done)
         }
-        Terminal.printError("mocra: \(root.message(for: error).replacing("\n", with: " "))")
+        let message = root.message(for: error).replacing("\n", with: " ")
+        Terminal.printError("mocra: \(BriefHelp.completingOption(in: message, of: root) ?? message)")
         Terminal.printError("See --help for usage.")
         exit(code == .validationFailure ? ExitError.wrongUse : ExitError.failed)
     }

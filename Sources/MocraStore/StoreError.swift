@@ -39,8 +39,8 @@ public enum StoreError: Error, Sendable, Equatable, CustomStringConvertible {
                 + " is lost"
         case .nearlyFull(let path, let free, let reserve):
             "the disk containing \(path) has only \(HumanText.bytes(free)) free, less than the"
-                + " \(HumanText.bytes(reserve)) reserve (store.disk_reserve): free some space, or lower the"
-                + " reserve"
+                + " \(HumanText.bytes(reserve)) reserve (store.disk_reserve): free some space, or lower"
+                + " that key or --disk-reserve"
         case .readOnly(let path, let reason):
             "\(path) cannot be written (\(reason)): check its owner, permissions and mount options"
         case .io(let path, let reason):

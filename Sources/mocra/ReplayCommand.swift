@@ -46,7 +46,7 @@ struct ReplayCommand: AsyncParsableCommand {
     var fields: String?
     @Flag(help: "Set this if the crawl used --sitemap.")
     var sitemap = false
-    @Flag(help: "Print only warnings and errors.")
+    @Flag(name: .shortAndLong, help: "Print only warnings and errors.")
     var quiet = false
     @OptionGroup(title: "Content") var contentOptions: ContentOptions
 

@@ -28,12 +28,7 @@ struct WhyCommand: AsyncParsableCommand {
     var json = false
 
     func run() async throws {
-        let url: WebURL
-        do throws(MocraFastPath.URLError) {
-            url = try WebURL(self.url)
-        } catch {
-            throw ExitError(ExitError.wrongUse, Redaction.describe(error, in: self.url))
-        }
+        let url = try (try? WebURL(self.url)) ?? Seed(argument: self.url).url
         if state == nil, node.isGiven { return try await askNode(url) }
         let path = try StatePath.find(state, near: [url])
         let histories: [URLHistory]

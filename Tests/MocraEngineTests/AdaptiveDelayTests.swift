@@ -9,7 +9,6 @@ import Testing
 private struct VirtualHost {
     var machine: AdaptiveDelayMachine
     var askedMs: Int
-    var now = LoopInstant(nanoseconds: 1_000_000_000)
 
     init(askedMs: Int, delayMsMax: Int = 60_000) {
         machine = AdaptiveDelayMachine(delayMsMax: delayMsMax)
@@ -22,14 +21,9 @@ private struct VirtualHost {
     @discardableResult
     mutating func answer(_ count: Int, afterMs latencyMs: Double?) -> [Int] {
         (0..<count).map { _ in
-            machine.answered(afterMs: latencyMs, asked: askedMs)
+            machine.answered(afterMs: latencyMs)
             return delayMs
         }
-    }
-
-    mutating func strain() {
-        machine.strained(startedAt: now, at: now.advanced(byMs: 10), asked: askedMs)
-        now = now.advanced(byMs: 20)
     }
 }
 
@@ -69,42 +63,37 @@ struct AdaptiveDelayTests {
         #expect(host.answer(200, afterMs: 1_000)[199] == 1_000)
     }
 
-    @Test func `overload responses double a host's delay up to a limit, and successes shorten it`() {
-        var host = VirtualHost(askedMs: 1_000, delayMsMax: 10_000)
-        host.answer(10, afterMs: 50)
-        let delays = (0..<5).map { _ in
-            host.strain()
-            return host.delayMs
+    @Test func `each refusal doubles a host's pause up to a limit, and one success ends it`() {
+        var backoff = BackoffMachine()
+        var now = LoopInstant(nanoseconds: 1)
+        func refuse() -> Int? {
+            now = now.advanced(byMs: 1)
+            return backoff.refused(startedAt: now, at: now, askedMs: 1_000, pauseMsMax: 10_000)
         }
-        #expect(delays == [2_000, 4_000, 8_000, 10_000, 10_000])
-        let recovering = host.answer(9, afterMs: 50)
-        #expect(recovering == [7_500, 5_625, 4_218, 3_163, 2_372, 1_779, 1_334, 1_000, 1_000])
+        #expect((0..<5).map { _ in refuse() } == [2_000, 4_000, 8_000, 10_000, 10_000])
+        backoff.served(startedAt: now)
+        #expect(refuse() == 2_000)
     }
 
-    @Test func `overload responses to concurrent requests double a host's delay only once`() {
-        var host = VirtualHost(askedMs: 1_000)
-        let begun = host.now
-        for _ in 0..<8 {
-            host.now = host.now.advanced(byMs: 5)
-            host.machine.strained(startedAt: begun, at: host.now, asked: 1_000)
+    @Test func `requests from before a pause neither lengthen nor end it`() {
+        var backoff = BackoffMachine()
+        let begun = LoopInstant(nanoseconds: 1)
+        let pauses = (1...8).compactMap {
+            backoff.refused(startedAt: begun, at: begun.advanced(byMs: $0), askedMs: 0, pauseMsMax: 60_000)
         }
-        #expect(host.delayMs == 2_000)
+        backoff.served(startedAt: begun)
+        #expect(pauses == [1_000])
+        #expect(backoff.pauseMs == 1_000)
     }
 
-    @Test func `a host with no politeness delay gets a temporary one after overload, but not for latency`() {
+    @Test func `latency gives no delay to a host without one`() {
         var host = VirtualHost(askedMs: 0)
         host.answer(100, afterMs: 1)
         #expect(host.answer(100, afterMs: 5_000).allSatisfy { $0 == 0 })
-        host.strain()
-        #expect(host.delayMs == 100)
-        #expect(host.answer(8, afterMs: 1) == [75, 56, 42, 31, 23, 17, 0, 0])
-        for _ in 0..<20 { host.strain() }
-        #expect(host.delayMs == 60_000)
     }
 
     @Test func `a configured politeness delay above the adaptive delay's maximum is left unchanged`() {
         var host = VirtualHost(askedMs: 90_000)
-        host.strain()
         host.answer(10, afterMs: 1)
         host.answer(10, afterMs: 10_000)
         #expect(host.delayMs == 90_000)
@@ -119,17 +108,17 @@ struct AdaptiveDelayTests {
         frontier.machine.finish(id)
     }
 
-    @Test func `a timeout lengthens the politeness delay of its own host only`() throws {
+    @Test func `a timeout pauses only its own host, which then has its usual delay`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 100 }
         for page in 1...3 { try frontier.discover("http://a.test/\(page)") }
         let failure = FetchFailure(kind: .timeoutFirstByte, message: "", isRetryable: true)
         try fetch(&frontier, .timedOut(failure))
-        #expect(frontier.isWaiting(frontier.next(), ms: 200))
+        #expect(frontier.isWaiting(frontier.next(), ms: 1_000))
         try frontier.discover("http://b.test/")
         try fetch(&frontier, .answered(afterMs: 1))
-        frontier.advance(ms: 200)
+        frontier.advance(ms: 1_000)
         try fetch(&frontier, .answered(afterMs: 1))
-        #expect(frontier.isWaiting(frontier.next(), ms: 150))
+        #expect(frontier.isWaiting(frontier.next(), ms: 100))
     }
 
     @Test func `the adaptive delay never falls below Crawl-delay, and is fixed if adaptation is off`()
@@ -142,7 +131,7 @@ struct AdaptiveDelayTests {
             }
             for page in 1...3 { try frontier.discover("http://a.test/\(page)") }
             frontier.machine.remember(
-                "a.test", StoredHost(crawlDelayMs: 3_000), blockedUntil: frontier.now)
+                "a.test", StoredHost(crawlDelayMs: 3_000), blockedUntil: frontier.now, at: frontier.now)
             try fetch(&frontier, .answered(afterMs: 1))
             #expect(frontier.isWaiting(frontier.next(), ms: 3_000))
             frontier.advance(ms: 3_000)

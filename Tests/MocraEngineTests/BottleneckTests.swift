@@ -5,54 +5,6 @@ import Testing
 @testable import MocraSupport
 
 @Suite struct BottleneckTests {
-    private struct Link {
-        var machine = LinkUseMachine()
-        var now = LoopInstant(nanoseconds: 1_000_000_000)
-
-        /// Fetches from each host, on a lane of its own, for 30 s. Returns the verdicts of the last 10 s.
-        mutating func run(hosts: Int, kilobytes: Int, waitMs: Int, bodyMs: Int, delayMs: Int) -> Set<Bool> {
-            var timing = DownloadTiming()
-            timing.firstByteUs = waitMs * 1_000
-            timing.totalUs = (waitMs + bodyMs) * 1_000
-            let periodMs = max(delayMs, waitMs + bodyMs)
-            var verdicts: Set<Bool> = []
-            for second in 1...30 {
-                let since = now
-                now = now.advanced(byMs: 1_000)
-                let pages: Int = second * 1_000 / periodMs - (second - 1) * 1_000 / periodMs
-                var transfers = LinkUseMachine.Transfers()
-                for _ in 0..<pages { transfers.add(timing, bytes: kilobytes * 1_000, delayMs: delayMs) }
-                var isBusy = false
-                for _ in 0..<hosts { isBusy = machine.sampled(transfers, since: since, at: now) }
-                if second > 20 { verdicts.insert(isBusy) }
-            }
-            return verdicts
-        }
-    }
-
-    @Test func saturatedBandwidthIsDetectedEvenWithFewDownloads() {
-        var (one, queued, large, long) = (Link(), Link(), Link(), Link())
-        let verdicts: [Set<Bool>] = [
-            one.run(hosts: 1, kilobytes: 100, waitMs: 5, bodyMs: 275, delayMs: 0),
-            queued.run(hosts: 4, kilobytes: 30, waitMs: 250, bodyMs: 80, delayMs: 0),
-            large.run(hosts: 3, kilobytes: 200, waitMs: 100, bodyMs: 1_600, delayMs: 1_000),
-            long.run(hosts: 1, kilobytes: 2_000, waitMs: 50, bodyMs: 5_500, delayMs: 1_000),
-        ]
-        for verdict in verdicts { #expect(verdict == [true]) }
-    }
-
-    @Test func politenessDelaysAndSlowSitesAreNotMistakenForSaturatedBandwidth() {
-        var (paced, thinking, many, slowed) = (Link(), Link(), Link(), Link())
-        _ = slowed.run(hosts: 4, kilobytes: 500, waitMs: 50, bodyMs: 50, delayMs: 0)
-        let verdicts: [Set<Bool>] = [
-            paced.run(hosts: 10, kilobytes: 100, waitMs: 100, bodyMs: 200, delayMs: 1_000),
-            thinking.run(hosts: 3, kilobytes: 100, waitMs: 400, bodyMs: 10, delayMs: 0),
-            many.run(hosts: 30, kilobytes: 50, waitMs: 100, bodyMs: 2_000, delayMs: 1_000),
-            slowed.run(hosts: 1, kilobytes: 10, waitMs: 50, bodyMs: 2_000, delayMs: 0),
-        ]
-        for verdict in verdicts { #expect(verdict == [false]) }
-    }
-
     @Test func theMostFrequentCauseOfWaitingIsReportedAsTheBottleneck() {
         var history = BottleneckHistory()
         for _ in 0..<2 { history.record(.link) }
@@ -63,17 +15,54 @@ import Testing
         #expect(history.main == nil)
     }
 
-    @Test(arguments: [(1_000, 200, Bottleneck.politeness), (0, 200, .sites), (0, 503, .backoff)])
-    func politenessIsTheReportedBottleneckOnlyIfHostsWaitForTheirDelay(
-        delayMs: Int, status: Int, limit: Bottleneck
-    ) throws {
-        var frontier = VirtualFrontier { $0.delayMs = delayMs }
-        for page in 1...3 { try frontier.discover("http://a.test/\(page)") }
+    /// Fetches a page of a.test in `fetchMs`, and starts the next if that is due. Returns the reason for the
+    /// following half second.
+    private func reason(
+        delayMs: Int, status: Int = 200, fetchMs: Int = 0,
+        prepare: (inout VirtualFrontier) throws -> Void = { _ in }
+    ) throws -> Bottleneck? {
+        var frontier = VirtualFrontier {
+            $0.delayMs = delayMs
+            $0.perHostConcurrency = 1
+            $0.adaptsDelay = true
+        }
+        for page in 1...4 { try frontier.discover("http://a.test/\(page)") }
         let (id, _) = try frontier.fetch()
+        frontier.advance(ms: fetchMs)
         frontier.machine.fetchEnded(id, sentAt: nil, HostReport(status: status, afterMs: 1, at: frontier.now))
+        try prepare(&frontier)
+        _ = frontier.next()
+        _ = frontier.machine.waits.take(at: frontier.now)
+        return frontier.machine.waits.take(at: frontier.now.advanced(byMs: 500)).main
+    }
+
+    @Test func `a host's wait has the reason of whatever has set its due time`() throws {
+        #expect(try reason(delayMs: 1_000) == .politeness)
+        #expect(try reason(delayMs: 0) == .sites)
+        #expect(try reason(delayMs: 1_000, fetchMs: 1_200) == .sites)
+        #expect(try reason(delayMs: 1_000, status: 503) == .backoff)
+        let robots = try reason(delayMs: 0) {
+            $0.machine.remember("a.test", StoredHost(crawlDelayMs: 2_000), blockedUntil: $0.now, at: $0.now)
+        }
+        #expect(robots == .crawlDelay)
+        let ordered = try reason(delayMs: 0) { $0.machine.order(FrontierOrder(delayMs: 900), host: "a.test") }
+        #expect(ordered == .operatorOrder)
+        let asked = try reason(delayMs: 0, status: 429) {
+            $0.machine.block(hostOf: try WebURL("http://a.test/"), until: $0.now.advanced(byMs: 9_000))
+        }
+        #expect(asked == .retryAfter)
+    }
+
+    @Test func `failing hosts are the limit only once no other host has work`() throws {
+        #expect(try reason(delayMs: 1_000, status: 503) { try $0.discover("http://b.test/") } == .sites)
+    }
+
+    @Test func `finer reasons keep the released names in JSON and metrics`() {
         #expect(
-            SiteMachine.limit(of: frontier.machine.hosts, frontier.machine.workingSet, at: frontier.now)
-                == limit)
+            Set(Bottleneck.allCases.map(\.key)) == [
+                "sink", "store", "memory", "bandwidth", "link", "connections", "proxy", "resolver", "cpu",
+                "politeness", "sites", "backoff",
+            ])
     }
 
     @Test("the progress line names CPU as the bottleneck over a politeness wait on another thread")

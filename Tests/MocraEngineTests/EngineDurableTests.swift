@@ -182,13 +182,15 @@ struct EngineDurableTests {
         #expect(later.allSatisfy { begun.milliseconds(to: $0.at) >= 300 })
     }
 
-    @Test(arguments: [1, 2])
-    func `pages fetched before a restart count against their host's page limit`(lanes: Int) async throws {
+    @Test(arguments: [1, 2], [10, nil])
+    func `pages fetched before a restart count against their host's page limit`(lanes: Int, firstLimit: Int?)
+        async throws
+    {
         let (site, _) = web()
         let store = MemoryStore()
         let first = try engine(["http://h0.test/0"], [KeepingSink()]) {
-            $0.frontier.maxPagesPerHost = 10
-            $0.frontier.maxPages = 12
+            $0.frontier.maxPagesPerHost = firstLimit
+            $0.frontier.maxPages = firstLimit == nil ? 9 : 12
         }
         _ = try await first.run(
             RunOptions(), downloader: FakeDownloader(site, lanes: lanes), store: Reopened(store))
@@ -200,20 +202,21 @@ struct EngineDurableTests {
         #expect(hosts.count == 3 && hosts.values.allSatisfy { $0.count == 10 }, "\(hosts)")
     }
 
-    @Test func `a host's backoff penalty survives a restart`() async throws {
+    @Test func `a host's pause is stored with its end, and is no delay after a restart`() async throws {
         let site = FakeSite(["http://h0.test/0": .page(["/1"]), "http://h0.test/1": .status(503)])
         let store = MemoryStore()
         let first = try engine(["http://h0.test/0"], [KeepingSink()]) { $0.crawler.requestMaxRetries = 0 }
         _ = try await first.run(RunOptions(), downloader: FakeDownloader(site), store: Reopened(store))
         let row = try #require(try store.value(.hosts, Array("h0.test".utf8)))
         let known = unsafe try StoredHost(row.span.bytes)
-        #expect(known.penaltyMs >= AdaptiveDelayMachine.penaltyMsMin)
+        #expect(known.pauseMs == 1_000)
+        #expect(known.blockedUntil != nil)
         var next = VirtualFrontier {
             $0.delayMs = 0
             $0.adaptsDelay = true
         }
-        next.machine.remember("h0.test", known, blockedUntil: next.now)
-        #expect(next.machine.hosts[0].politeness.distanceMs == known.penaltyMs)
+        next.machine.remember("h0.test", known, blockedUntil: next.now, at: next.now)
+        #expect(next.machine.hosts[0].politeness.distanceMs == 0)
     }
 
     @Test func `a resume with different modules is refused`() async throws {

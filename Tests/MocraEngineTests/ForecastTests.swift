@@ -64,8 +64,16 @@ struct ForecastTests {
         frontier.machine.fetchEnded(id, sentAt: nil)
         frontier.machine.retry(id, notBefore: frontier.now.advanced(byMs: 9_000), after: .target)
         frontier.machine.remember(
-            "a.test", StoredHost(crawlDelayMs: 2_000), blockedUntil: frontier.now)
+            "a.test", StoredHost(crawlDelayMs: 2_000), blockedUntil: frontier.now, at: frontier.now)
         #expect(frontier.machine.hosts[0].waitMs == 6_000)
+    }
+
+    @Test func `a crawl's time left is not estimated while only failing hosts are left`() {
+        var machine = ForecastMachine()
+        _ = machine.observed(progress(atMs: 0, done: 0, waiting: 1_000))
+        var later = progress(atMs: 6_000, done: 50, waiting: 950)
+        later.bottlenecks.record(.backoff)
+        #expect(machine.observed(later) == nil)
     }
 
     @Test func `a crawl's time left is not estimated at start-up, during a pause or without progress`() {

@@ -160,7 +160,7 @@ struct HostPagingTests {
         frontier.advance(ms: 1)
         #expect(
             frontier.machine.evictHost(at: frontier.now)
-                == EvictedHost(index: 0, name: "a.test", penaltyMs: 0))
+                == EvictedHost(index: 0, name: "a.test"))
         _ = try frontier.crawl()
         let until = frontier.now.advanced(byMs: 60_000)
         frontier.machine.block(hostOf: try WebURL("http://b.test/"), until: until)

@@ -49,7 +49,8 @@ struct SinkLagMachineTests {
         let sample = AdmissionMachine.Sample(
             inFlight: fetching, queued: 500, isHeldByStore: set.isHeldByStore)
         #expect(
-            lane.limit(.init(busyWorkers: 100), sample, at: start) { .sites } == (grows ? .sites : .store))
+            lane.limit(.init(busyWorkers: 100), sample, hosts: .sites, at: start) == (grows ? .sites : .store)
+        )
         set.sample(isLimitedByCPU: true)
         #expect(!set.isHeldByStore)
         #expect(set.admit(at: start.advanced(byMs: 15_000), canFetchRobots: true) != nil)

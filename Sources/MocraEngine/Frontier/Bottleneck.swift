@@ -1,46 +1,68 @@
 /// What keeps a crawl from being faster.
-package enum Bottleneck: String, Sendable, CaseIterable {
+package enum Bottleneck: UInt8, Sendable, CaseIterable {
     // If lanes differ, the earliest of these is reported.
-    case sink, store, memory, bandwidth, link, connections, proxy, resolver, cpu, politeness, sites, backoff
+    case sink, store, memory, bandwidth, link, connections, proxy, resolver, cpu
+    // These are the reasons for which a host waits.
+    case politeness, crawlDelay, operatorOrder, addressDelay, moduleRate, sites, addressConcurrency
+    case rateLimit, backoff, retryAfter
+
+    /// The kind that stands for it in JSON and metrics.
+    package var kind: Bottleneck {
+        switch self {
+        case .crawlDelay, .operatorOrder, .addressDelay, .moduleRate: .politeness
+        case .addressConcurrency: .sites
+        case .rateLimit, .retryAfter: .backoff
+        default: self
+        }
+    }
+
+    package var key: String { "\(kind)" }
+
+    /// Whether only failing hosts are left, so that nobody can tell when the crawl ends.
+    var isFailure: Bool { self == .backoff || self == .retryAfter }
 
     /// Completes "limited by …".
-    package var name: String {
-        switch self {
-        case .sink: "an output"
-        case .bandwidth: "the bandwidth cap"
-        case .link: "the link"
-        case .proxy: "the proxies"
-        case .resolver: "the DNS resolver"
-        case .cpu: "CPU"
-        case .store: "the state's disk"
-        case .sites: "the sites' response times"
-        case .backoff: "failing or refusing hosts"
-        case .memory, .connections, .politeness: rawValue
-        }
-    }
-
-    package var remedy: String {
-        switch self {
-        case .sink: "use a faster disk or server, or a cheaper format"
-        case .memory: "give the process more memory, or lower download_config.max_response_size"
-        case .bandwidth: "raise --max-bandwidth (download_config.max_bandwidth)"
-        case .link: "use a faster link, or stop its other traffic"
-        case .connections: "enlarge the NAT or firewall table, or raise download_config.pool_size"
-        case .proxy: "add proxies, or raise their rate limit"
-        case .resolver: "use a faster resolver, such as a local Unbound"
-        case .store: "put the state directory on a faster disk"
-        case .sites: "crawl more hosts at once, or raise --concurrency where the site allows it"
-        case .backoff: "crawl more hosts at once, or stop at --max-time and resume later"
-        case .cpu: "add cores, or extract less"
-        case .politeness: "crawl more hosts at once, or lower --delay where the site allows it"
-        }
-    }
+    package var name: String { texts.name }
 
     /// One line with the remedy.
-    package var advice: String { "limited by \(name): \(remedy)" }
+    package var advice: String { "limited by \(texts.name): \(texts.remedy)" }
+
+    private var texts: (name: String, remedy: String) {
+        let (spread, unchangeable) = ("crawl more hosts at once", "no setting changes that")
+        return switch self {
+        case .sink: ("an output", "use a faster disk or server, or a cheaper format")
+        case .store: ("the state's disk", "put the state directory on a faster disk")
+        case .memory: ("memory", "give the process more memory, or lower download_config.max_response_size")
+        case .bandwidth: ("the bandwidth cap", "raise --max-bandwidth (download_config.max_bandwidth)")
+        case .link: ("the link", "use a faster link, or stop its other traffic")
+        case .connections:
+            ("connections", "enlarge the NAT or firewall table, or raise download_config.pool_size")
+        case .proxy: ("the proxies", "add proxies, or raise their rate limit")
+        case .resolver: ("the DNS resolver", "use a faster resolver, such as a local Unbound")
+        case .cpu: ("CPU", "add cores, or extract less")
+        case .politeness: ("politeness", "\(spread), or lower --delay where the site allows it")
+        case .crawlDelay: ("Crawl-delay", "robots.txt sets that pace, so \(spread)")
+        case .operatorOrder: ("a domain's own delay or pause", "see mocra domains, and change it there")
+        case .addressDelay: ("the delay per IP address", "lower politeness.per_address_delay_ms")
+        case .moduleRate: ("the module's rate limit", "raise its rate_limit, or download_config.rate_limit")
+        case .sites:
+            (
+                "the sites' response times",
+                "\(spread), or raise --concurrency where the site allows it, unless your link is full"
+            )
+        case .addressConcurrency:
+            (
+                "the concurrency per IP address",
+                "raise politeness.per_address_concurrency if the server allows it"
+            )
+        case .rateLimit: ("the rate that the sites accept", "\(unchangeable), so \(spread)")
+        case .backoff: ("failing or refusing hosts", "\(unchangeable); --max-time ends the wait")
+        case .retryAfter: ("a host's Retry-After", "\(unchangeable); --max-time ends the wait")
+        }
+    }
 }
 
-/// What has limited a run, sampled once a second.
+/// What has limited a run, second by second.
 struct BottleneckHistory: Sendable, Equatable {
     /// With fewer samples, a run has no `main` bottleneck.
     private static let samplesMin: Int = 3

@@ -70,7 +70,7 @@ extension FrontierMachine {
     mutating func postponeLookup(_ host: Int, until instant: LoopInstant) {
         endLookup(host)
         hosts[host].address.forgetLookup()
-        hosts[host].politeness.block(until: instant)
+        hosts[host].politeness.block(until: instant, for: .resolver)
         reschedule(host)
     }
 

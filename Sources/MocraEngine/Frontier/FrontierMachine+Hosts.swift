@@ -6,12 +6,24 @@ import MocraFastPath
 struct EvictedHost: Sendable, Equatable {
     var index: Int
     var name: String
-    var penaltyMs: Int
     /// No request may start before this time, which the caller must persist.
     var blockedUntil: LoopInstant?
 }
 
+/// A failing host for which the crawl waits no longer.
+struct AbandonedHost: Sendable {
+    let name: String
+    /// The end of its Retry-After, if that is the cause.
+    let retryAt: LoopInstant?
+    /// The robots.txt fetches that waited for it, which the caller must end as unreachable.
+    let tickets: [RobotsTicket]
+    let failure: FetchFailure
+}
+
 extension FrontierMachine {
+    /// Only Retry-After blocks a host for longer than this, unless its delay is longer.
+    private static var ownBlockMsMax: Int { 180_000 }
+
     /// The index of the URL's host, which is created if it is not in memory. In a persistent run, the index
     /// is stable only while the host has requests or a robots.txt fetch.
     mutating func hostIndex(of url: WebURL) -> Int { hostIndex(named: url.host) }
@@ -27,11 +39,21 @@ extension FrontierMachine {
 
     /// Restores what the store has about a host. No request to it starts before `instant`.
     mutating func remember(
-        _ name: Substring, _ known: StoredHost, domain: StoredDomain? = nil, blockedUntil instant: LoopInstant
+        _ name: Substring, _ known: StoredHost, domain: StoredDomain? = nil,
+        blockedUntil instant: LoopInstant,
+        at now: LoopInstant
     ) {
         let host = hostIndex(named: name)
         hosts[host].budget.domain?.restore(domain)
-        hosts.restore(host, known, blockedUntil: instant)
+        let delayMs = max(hosts[host].politeness.askedMs, limits.crawlDelayMaxMs)
+        let isAsked = now.milliseconds(to: instant) > max(Self.ownBlockMsMax, delayMs)
+        let reason: Bottleneck = isAsked ? .retryAfter : known.pauseMs > 0 ? .backoff : .politeness
+        hosts.restore(host, known, blockedUntil: instant, for: reason)
+        if isAsked {
+            let failure = FetchFailure(
+                kind: .http503, message: "it sent Retry-After earlier", isRetryable: true)
+            sites.failed(host, &hosts[host], failure, now, isNewPage: false)
+        }
         reschedule(host)
     }
 
@@ -60,13 +82,39 @@ extension FrontierMachine {
         }
     }
 
-    /// Fails the queued URLs of the hosts whose failure budget is used up, and returns their names. Call it
-    /// once a second.
-    mutating func abandonExpiredHosts(isLaneHeld: Bool, at now: LoopInstant) -> [String] {
-        if isLaneHeld { sites.failureBudget?.busy(until: now) }
-        let abandoned = sites.abandonExpired(&hosts, table, at: now)
-        for host in abandoned { reschedule(host) }
-        return abandoned.map { hosts[$0].name }
+    /// Gives up the hosts whose failure budget is used up. Call it once a second.
+    ///
+    /// - Parameter isBusy: Whether other hosts have work, or the lane cannot work at all.
+    mutating func abandonExpiredHosts(isBusy: Bool, at now: LoopInstant) -> [AbandonedHost] {
+        if isBusy { sites.failureBudget?.busy(until: now) }
+        var abandoned: [AbandonedHost] = []
+        for host in sites.failureBudget?.expired(hosts, at: now) ?? [] {
+            let tickets = exchange(&hosts[host].tickets, with: []).map(\.ticket)
+            guard var failure = hosts[host].trouble?.last,
+                !tickets.isEmpty || hosts[host].politeness.active > 0 || hosts[host].isAnyWaiting(table)
+            else { continue }
+            let politeness = hosts[host].politeness
+            let isAsked = politeness.isBlocked(at: now) && politeness.blockReason == .retryAfter
+            abandoned.append(
+                AbandonedHost(
+                    name: hosts[host].name, retryAt: isAsked ? politeness.blockEnd : nil, tickets: tickets,
+                    failure: failure))
+            // URLs that wait for robots.txt end as if it could not be read.
+            if tickets.isEmpty {
+                let cause = isAsked ? "for its long Retry-After" : "after the others had finished"
+                failure.message = "the host was abandoned \(cause): \(failure.message)"
+                hosts[host].politeness.abandon(failure, at: now)
+            }
+            reschedule(host)
+        }
+        return abandoned
+    }
+
+    /// The host that is due next and its last error, if it is failing.
+    var nextTrouble: String? {
+        let due = [ready.first, robotsQueue.first].compactMap { $0 }.min { $0.at < $1.at }
+        guard let host = due?.host, let kind = hosts[host].trouble?.last.kind else { return nil }
+        return "\(hosts[host].name): \(kind.rawValue)"
     }
 
     /// Whether the idle hosts exceed their budget. Complexity: O(1).
@@ -81,7 +129,6 @@ extension FrontierMachine {
         }
         guard let evicted = hosts.evict(host, at: now) else { return nil }
         idleHosts.remove(host)
-        sites.failureBudget?.forget(host)
         reschedule(host)
         return evicted
     }

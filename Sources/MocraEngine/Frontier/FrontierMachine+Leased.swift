@@ -27,7 +27,9 @@ extension FrontierMachine {
     ///   - sentAt: The latest time at which its request may have been sent. Nil if none was sent after the
     ///     start.
     ///   - report: What the fetch showed about the host, if anything.
-    mutating func fetchEnded(_ id: RequestID, sentAt: LoopInstant?, _ report: HostReport? = nil) {
+    /// - Returns: The length of the host's pause, if one begins.
+    @discardableResult
+    mutating func fetchEnded(_ id: RequestID, sentAt: LoopInstant?, _ report: HostReport? = nil) -> Int? {
         guard let startedAt = table[id].startedAt else {
             preconditionFailure("no fetch runs for this request")
         }
@@ -37,30 +39,48 @@ extension FrontierMachine {
         // `requestLeft` has reported every departure, and the host has had the whole timeout since the last.
         if table[id].hasLeft, case .timedOut? = report?.sign { sentAt = nil }
         hosts[host].politeness.ended(sentAt: sentAt, hadLeft: table[id].hasLeft)
+        var pauseMs: Int?
         if let report {
-            hosts[host].politeness.heard(report, startedAt: startedAt, isFirst: table[id].starts == 1)
-            hosts[host].budget.received(bytes: report.bytes)
+            let isFirst = table[id].starts == 1
+            var pauseMsMax = Int.max
             if let failure = report.failure {
-                sites.failed(table[id], &hosts[host], with: failure, startedAt: startedAt)
+                if case .overloaded = report.sign { hosts[host].hasResponded = true }
+                sites.failed(host, &hosts[host], failure, startedAt, isNewPage: isFirst)
+                pauseMsMax = sites.failureBudget?.fit(.max, hosts[host], at: report.at) ?? .max
             }
+            pauseMs = hosts[host].politeness.heard(
+                report, startedAt: startedAt, isFirst: isFirst, pauseMsMax: pauseMsMax)
+            hosts[host].budget.received(bytes: report.bytes)
             if limits.failsHostsEarly { hosts[host].countTimeout(report) }
         }
         table[id].hasLeft = false
         endAtAddress(host)
         reschedule(host)
+        return pauseMs
     }
 
     /// As `SiteMachine.amend`.
     mutating func amend(
         _ step: ResponseClassifier.Step, of id: RequestID, after response: SiteResponse, at now: LoopInstant
-    ) -> (step: ResponseClassifier.Step, pauseMs: Int?) {
-        sites.amend(step, of: table[id], &hosts[table[id].host], after: response, at: now)
+    ) -> ResponseClassifier.Step {
+        let host = table[id].host
+        let wasFailing = hosts[host].trouble != nil
+        defer { if wasFailing != (hosts[host].trouble != nil) { reschedule(host) } }
+        return sites.amend(step, of: table[id], &hosts[host], after: response, at: now)
+    }
+
+    /// As `SiteMachine.retryMs`.
+    func retryMs(_ waitMs: Int, of id: RequestID, at now: LoopInstant) -> Int {
+        sites.retryMs(waitMs, retries: table[id].retries, hosts[table[id].host], at: now)
     }
 
     /// As `fetchEnded`, for a page that was served without contacting its host. No delay follows.
     mutating func spared(_ id: RequestID) {
         // A downloader may report both a sent request and a spared host.
-        if table[id].hasLeft { return fetchEnded(id, sentAt: nil) }
+        guard !table[id].hasLeft else {
+            fetchEnded(id, sentAt: nil)
+            return
+        }
         precondition(table[id].startedAt != nil, "no fetch runs for this request")
         table[id].startedAt = nil
         let host = table[id].host

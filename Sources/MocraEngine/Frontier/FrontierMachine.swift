@@ -23,7 +23,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     var table = RequestTable<Payload>()
     /// Whether the run has a single module, whose rate limit therefore applies to all hosts.
     var hasOneModule: Bool = false
-    private var ready = ReadyHosts()
+    private(set) var ready = ReadyHosts()
+    var waits: HostWaits = HostWaits()
     /// Schedules robots.txt fetches, separately from pages.
     var robotsQueue: RobotsQueueMachine
     var lookups: LookupQueue = LookupQueue()
@@ -282,7 +283,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         case .fail(let id, let failure, let wasTried):
             // Each page of a dead host waits for another robots.txt.
             if failure.isRetryable, !hosts[host].politeness.isLost {
-                sites.failed(table[id], &hosts[host], with: failure, startedAt: now)
+                sites.failed(host, &hosts[host], failure, now, isNewPage: true)
             }
             lease(id)
             return .fail(id, failure, wasTried: wasTried)
@@ -326,10 +327,18 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             return .setAside(id)
         }
         postpone(id, until: until)
+        hosts[host].moduleTurnAt = max(hosts[host].moduleTurnAt, until)
         // This host now looks idle, but more hosts would only add handshakes.
         if hasOneModule { workingSet.pauseGrowth(at: until) }
         if seenElsewhere { sentAway.append(table[id].payload) }
         return .wait(until: until)
+    }
+
+    /// A leased request waits until `instant` for its module's rate limit.
+    mutating func awaitsTurn(_ id: RequestID, until instant: LoopInstant) {
+        let host = table[id].host
+        hosts[host].moduleTurnAt = max(hosts[host].moduleTurnAt, instant)
+        reschedule(host)
     }
 
     /// Returns and clears `sentAway`.
@@ -379,9 +388,10 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     // MARK: Hosts
 
     /// Blocks all fetches from the URL's host until `instant`, as for Retry-After.
-    mutating func block(hostOf url: WebURL, until instant: LoopInstant) {
+    mutating func block(hostOf url: WebURL, until instant: LoopInstant, for reason: Bottleneck = .retryAfter)
+    {
         let host = hostIndex(of: url)
-        hosts[host].politeness.block(until: instant)
+        hosts[host].politeness.block(until: instant, for: reason)
         reschedule(host)
     }
 
@@ -409,6 +419,31 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         endAtAddress(host)
         hosts[host].robotsEnded(ticket.home, sentAt: sentAt, isUnsent: isUnsent)
         reschedule(host)
+    }
+
+    /// Takes the status of a robots.txt. Returns whether its request is repeated without counting.
+    mutating func robotsResponded(_ response: SiteResponse, to ticket: RobotsTicket, at now: LoopInstant)
+        -> Bool
+    {
+        let host = hostIndex(of: ticket.url)
+        // A refresh that works does not show that failing pages do.
+        if !response.isAnswer || hosts[host].trouble?.pages ?? 0 == 0 {
+            sites.responded(response, host, &hosts[host], isNewPage: false, at: now)
+        }
+        reschedule(host)
+        let tries = RequestTries(retries: ticket.retries, localRetries: ticket.localRetries)
+        return sites.isGroupRefusal(response, from: &hosts[host], tries, at: now)
+    }
+
+    /// Another attempt for a robots.txt whose retries are used up, if the failure budget has one.
+    mutating func furtherRobotsRetry(_ ticket: RobotsTicket, at now: LoopInstant) -> OriginRobotsMachine.Step?
+    {
+        let host = hostIndex(of: ticket.url)
+        var next = ticket
+        next.retries += 1
+        return sites.failureBudget?.robotsRetryMs(afterRetries: ticket.retries, hosts[host], at: now).map {
+            .fetch(next, afterMs: $0, blocksHost: false)
+        }
     }
 
     /// Applies the outcome of the robots.txt at `home`. `freshMs` is the lifetime that its headers give it.
@@ -461,6 +496,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         let mayFetchRobots = limits.obeysRobots && !isHeld && (isMember || !hosts[host].tickets.isEmpty)
         let robots = mayFetchRobots ? hosts[host].robotsReadyAt(table).map { max($0, earliest) } : nil
         ready.set(host, at: page)
+        waits.set(host, isMember || hosts[host].politeness.active > 0 ? hosts[host].wait : nil, at: latest)
         workingSet.setDue(host, at: page, now: latest)
         if limits.obeysRobots { robotsQueue.want(host, at: robots) }
         // A host keeps its slot at the address only if it can use it now.

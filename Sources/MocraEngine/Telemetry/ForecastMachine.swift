@@ -71,7 +71,7 @@ public struct ForecastMachine: Sendable {
 
     /// Takes a snapshot of the progress, and returns the current estimate, if there is one.
     public mutating func observed(_ progress: RunProgress) -> Forecast? {
-        guard progress.pause == nil else {
+        guard progress.pause == nil, progress.outage == nil, progress.bottleneck?.isFailure != true else {
             // Samples from before a pause would distort the rate after it.
             samples = []
             return nil

@@ -133,7 +133,8 @@ public struct RunProgress: Sendable, Equatable {
     /// The time until the next queued URL may be fetched; nil if that depends on an event.
     /// Units: milliseconds.
     public var nextMs: Int?
-    /// The latest failure that led to a retry, unless a URL has succeeded since: `HOST: KIND`.
+    /// The failure of the host that is due next, or else the latest one that led to a retry, unless a URL has
+    /// succeeded since: `HOST: KIND`.
     public var trouble: String?
     /// Step inputs that wait for approval.
     public var suspended = 0
@@ -198,8 +199,8 @@ public struct RunProgress: Sendable, Equatable {
         blocked += other.blocked
         earlierPages += other.earlierPages
         outOfScope.add(other.outOfScope)
+        trouble = other.nextMs ?? .max < nextMs ?? .max ? other.trouble ?? trouble : trouble ?? other.trouble
         nextMs = [nextMs, other.nextMs].compactMap(\.self).min()
-        trouble = trouble ?? other.trouble
         outage = outage ?? other.outage
         bottlenecks.add(other.bottlenecks)
         hosts += other.hosts

@@ -124,7 +124,7 @@ extension RunSummary: JSONRepresentable {
         writer.field("duration_ms", durationMs)
         writer.field("pages", pages)
         writer.field("pages_per_second", progress.pagesPerSecond)
-        if let bottleneck = progress.bottlenecks.main { writer.field("limited_by", bottleneck.rawValue) }
+        if let bottleneck = progress.bottlenecks.main { writer.field("limited_by", bottleneck.key) }
         writer.field("requests", requests)
         writer.field("retries", retries)
         if progress.counters.rendered > 0 { writer.field("rendered", progress.counters.rendered) }

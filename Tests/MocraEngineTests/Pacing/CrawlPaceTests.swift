@@ -21,7 +21,7 @@ struct CrawlPaceTests {
         #expect(untested > 2 * alone)
     }
 
-    @Test(arguments: [Bottleneck.link, .store, .sink, .politeness, .sites, .backoff])
+    @Test(arguments: [Bottleneck.link, .store, .sink, .politeness, .sites, .rateLimit])
     func `a simulated crawl with one bottleneck reports that bottleneck`(limit: Bottleneck) throws {
         let names = try (0..<TestSize.pick(1, full: 12)).map { number in
             var web = PlantedWeb(delayMs: limit == .sites ? 0 : 1_000, lanes: [2, 1, 8, 64][number % 4])
@@ -30,13 +30,13 @@ struct CrawlPaceTests {
             case .link: web.linkRate = rate
             case .store: web.diskRate = rate
             case .sink: web.sinkRate = rate
-            case .backoff: web.add(Int(rate), pages: 30, limit: .init(perSecond: rate / 4))
+            case .rateLimit: web.add(Int(rate), pages: 30, limit: .init(perSecond: rate / 4))
             default: web.add(Int(rate) / 2, pages: 120, latencyMs: 800)
             }
             if web.sites.isEmpty { web.add(Int(rate) * 12, pages: 10, bodyMs: 100) }
             return try SimulatedCrawl(web, seed: UInt64(number)).limitedBy
         }
-        #expect(names.allSatisfy { $0 == limit }, "\(names.map { $0?.rawValue ?? "none" })")
+        #expect(names.allSatisfy { $0 == limit }, "\(names.map { $0?.name ?? "none" })")
     }
 
     @Test func `a simulated crawl on a gigabit network reaches 85% of the ideal speed`() throws {
@@ -65,9 +65,7 @@ struct CrawlPaceTests {
         print("median \(results[results.count / 2]), worst \(results.prefix(3))")
         print("\(wrong) wrong errors in \(pages) pages")
         #expect(results[results.count / 2].efficiency >= 0.85)
-        // A host whose first requests are refused by chance can take minutes to regain its rate.
-        #expect(results[results.count / 200].efficiency >= 0.5)
-        #expect(results[0].efficiency >= 0.4)
+        #expect(results[0].efficiency >= 0.5)
         #expect(wrong * 1_000 <= pages)
     }
 }

@@ -33,7 +33,15 @@ struct PlantedWeb {
         /// The share of its connections that break.
         case lossy(share: Double)
         case random(status: Int, share: Double)
-        case outage(ms: Range<Int>)
+        /// It also concerns robots.txt.
+        case outage(ms: Range<Int>, status: Int = 503)
+        /// Returns 503 with Retry-After for an hour, for the pages or also for robots.txt.
+        case maintenance(ofRobots: Bool)
+        /// One page in eight always returns 429.
+        case refusesSomePages
+        case timesOut(share: Double)
+        /// Its latency is ten times as long during this time.
+        case slows(ms: Range<Int>)
     }
 
     struct Site {
@@ -51,8 +59,8 @@ struct PlantedWeb {
 
         var isHealthy: Bool {
             switch fault {
-            case .always, .hangs, .resets, .dropsSYNs: false
-            case .random, .outage, .lossy, nil: true
+            case .always, .hangs, .resets, .dropsSYNs, .maintenance: false
+            case .random, .outage, .lossy, .refusesSomePages, .timesOut, .slows, nil: true
             }
         }
     }
@@ -63,6 +71,8 @@ struct PlantedWeb {
     var concurrency = 1
     var lanes = 1
     var answersRetests = true
+    var obeysRobots = false
+    var adapts = true
     var pageBytes = 50_000.0
     /// The pages per second that the link, the disk and the sink can take.
     var linkRate = Double.infinity
@@ -147,7 +157,7 @@ struct PlantedWeb {
         for count in [pick(0, 1), pick(0, 20)] where count > 0 {
             let perSecond = count == 1 ? 500 / Double(delayMs) : pick(3.0, 10.0)
             let limit = Limit(
-                perSecond: perSecond, windowMs: pick(nil, 2_000), retryAfterMs: pick(nil, 1_000))
+                perSecond: perSecond, windowMs: pick(nil, 2_000, 60_000), retryAfterMs: pick(nil, 1_000))
             web.add(
                 count, pages: pages(periodMs: Int(Double(count) * 1_000 / perSecond)),
                 platform: pick(nil, "shops\(count)"),
@@ -161,6 +171,9 @@ struct PlantedWeb {
             pick(100, 400), pages: pick(5, 10), latencyMs: 100 + 2 * distanceMs, roundTripMs: distanceMs,
             bodyMs: 2 * distanceMs
         ) { _ in gateway }
+        web.obeysRobots = pick(false, true)
+        web.add(pick(0, 2), pages: 5) { _ in .outage(ms: 0..<pick(20_000, 45_000), status: pick(502, 503)) }
+        web.add(pick(0, 2), pages: 3) { _ in .maintenance(ofRobots: pick(false, true)) }
         let parts: [WritableKeyPath<PlantedWeb, Double>] = [\.linkRate, \.diskRate, \.sinkRate]
         if seed % 5 < 3 { web[keyPath: parts[Int(seed % 5)]] = pick(10, 25, 50) }
         return web

@@ -17,6 +17,7 @@ final class SimulatedCrawl {
         var facts = AdmissionMachine.Facts(busyWorkers: 0)
         var history = BottleneckHistory()
         var inFlight = 0
+        var hadWork = true
         var alarm: LoopInstant?
 
         init(_ frontier: FrontierMachine<Int>, of lanes: Int) {
@@ -42,7 +43,10 @@ final class SimulatedCrawl {
     private(set) var arrivalsMs: [Int] = []
     private(set) var wrongErrors = 0
     private(set) var earlyRequests = 0
-    /// The responses of rate-limited sites after the first minute.
+    /// When each site got its requests for pages.
+    private(set) var requestsMs: [[Int]]
+    private(set) var abandoned: [AbandonedHost] = []
+    /// The responses of rate-limited sites after the first two minutes.
     private(set) var limited = (served: 0, refused: 0)
     private(set) var elapsedMs = 0
     private var web: PlantedWeb
@@ -56,7 +60,7 @@ final class SimulatedCrawl {
     private var freeAtMs = (disk: 0.0, sink: 0.0)
     private var allowedAtMs: [Int]
     private var connectedUntilMs: [Int]
-    private var addresses: [Substring: Int] = [:]
+    private var indices: [Substring: Int] = [:]
     private var events: [Int: [() -> Void]] = [:]
     private var dueMs = MinHeap<Int>()
     private var pagesLeft = 0
@@ -80,17 +84,19 @@ final class SimulatedCrawl {
         link = SimulatedLink(web, at: start)
         allowedAtMs = Array(repeating: 0, count: web.sites.count)
         connectedUntilMs = allowedAtMs
+        requestsMs = Array(repeating: [], count: web.sites.count)
         let limits = FrontierLimits(
-            delayMs: web.delayMs, perHostConcurrency: web.concurrency, obeysRobots: false, guardsTraps: false,
+            delayMs: web.delayMs, perHostConcurrency: web.concurrency, adaptsDelay: web.adapts,
+            obeysRobots: web.obeysRobots, guardsTraps: false,
             poolSize: 8_192)
         let places = AddressLimiters(fetchesMax: .max)
         var sites = SiteMachine(limits)
-        sites.rateGroups = RateGroups()
+        sites.rateGroups = web.adapts ? RateGroups() : nil
         sites.failureBudget = FailureBudget()
         lanes = (0..<web.lanes).map { Lane(FrontierMachine(limits, places: places, lane: $0), of: web.lanes) }
         for lane in lanes { lane.frontier.sites = sites }
         for (index, site) in web.sites.enumerated() {
-            addresses[site.name[...]] = site.address
+            indices[site.name[...]] = index
             for page in 0..<site.pages {
                 let url = try WebURL("http://\(site.name)/\(page)")
                 _ = lanes[index % web.lanes].frontier.discover(
@@ -108,7 +114,9 @@ final class SimulatedCrawl {
             for fetch in link.tick(at: now) { responded(fetch, status: 200) }
             continueWindow()
             if elapsedMs % 1_000 == 0 {
-                for lane in lanes where lane.frontier.requestsHeld > 0 { tick(lane) }
+                for lane in lanes where exchange(&lane.hadWork, with: lane.frontier.requestsHeld > 0) {
+                    tick(lane)
+                }
             }
         }
         events = [:]
@@ -125,12 +133,15 @@ final class SimulatedCrawl {
     private func tick(_ lane: Lane) {
         let sample = AdmissionMachine.Sample(
             inFlight: lane.inFlight, queued: lane.frontier.ledger.queued, pathLimit: link.limit(at: now))
-        lane.history.record(
-            lane.admission.limit(lane.facts, sample, at: now) {
-                SiteMachine.limit(of: lane.frontier.hosts, lane.frontier.workingSet, at: now)
-            })
-        let isHeld = lane.admission.hold(lane.facts, at: now) != nil
-        if !lane.frontier.abandonExpiredHosts(isLaneHeld: isHeld, at: now).isEmpty { pump(lane) }
+        let (reason, hasWorkingHost) = lane.frontier.waits.take(at: now)
+        lane.history.record(lane.admission.limit(lane.facts, sample, hosts: reason, at: now))
+        let isBusy = hasWorkingHost || lane.admission.hold(lane.facts, at: now) != nil
+        let hosts = lane.frontier.abandonExpiredHosts(isBusy: isBusy, at: now)
+        for ticket in hosts.flatMap(\.tickets) {
+            lane.frontier.robotsKnown(.disallowAll, of: ticket.home, at: now)
+        }
+        abandoned += hosts
+        if !hosts.isEmpty { pump(lane) }
     }
 
     private func pump(_ lane: Lane) {
@@ -144,13 +155,14 @@ final class SimulatedCrawl {
                 lane.inFlight += 1
                 lane.facts.hasWindowQueue = !link.hasPlace || !windowQueue.isEmpty
                 if lane.facts.hasWindowQueue { windowQueue.append(fetch) } else { send(fetch) }
-            case .fail(let id, _, _): giveUp(id, lane)
+            case .fail(let id, _, _), .skip(let id, _): giveUp(id, lane)
+            case .fetchRobots(let ticket): fetchRobots(ticket, lane)
             case .lookup(let url, let host):
-                let number = addresses[url.host] ?? 0
+                let number = web.sites[indices[url.host] ?? 0].address
                 lane.frontier.found(host, at: InternetAddress("11.0.\(number / 256).\(number % 256)"))
             case .wait(let instant): return wake(lane, at: instant)
             case .idle: return
-            case .fetchRobots, .skip, .setAside: preconditionFailure("nothing here asks for that")
+            case .setAside: preconditionFailure("nothing here asks for that")
             }
         }
     }
@@ -180,14 +192,57 @@ final class SimulatedCrawl {
 
     // MARK: Sites
 
+    private func countRequest(to site: Int) {
+        if elapsedMs < allowedAtMs[site] { earlyRequests += 1 }
+        allowedAtMs[site] = elapsedMs + web.delayMs
+    }
+
+    private func fetchRobots(_ ticket: RobotsTicket, _ lane: Lane) {
+        let index = indices[ticket.url.host] ?? 0
+        countRequest(to: index)
+        lane.frontier.robotsRequestLeft(ticket, at: now)
+        var (status, retryAfterMs): (Int, Int?) = (404, nil)
+        switch web.sites[index].fault {
+        case .outage(let range, let error) where range.contains(elapsedMs): status = error
+        case .maintenance(ofRobots: true): (status, retryAfterMs) = (503, 3_600_000)
+        default: break
+        }
+        let response = SiteResponse(status: status, retryAfterMs: retryAfterMs, startedAt: now)
+        after(ms: web.sites[index].latencyMs) { self.robotsResponded(response, ticket, lane) }
+    }
+
+    private func robotsResponded(_ response: SiteResponse, _ ticket: RobotsTicket, _ lane: Lane) {
+        lane.frontier.robotsFetchEnded(ticket, sentAt: nil)
+        obey(response.retryAfterMs, ticket.url, lane)
+        var step = OriginRobotsMachine(policy: ErrorPolicy()).step(
+            ticket, .status(response.status, location: nil, retryAfterMs: response.retryAfterMs),
+            random: random.next())
+        _ = lane.frontier.robotsResponded(response, to: ticket, at: now)
+        if step == .disallowAll, lane.frontier.sites.failureBudget?.applies == true {
+            step = lane.frontier.furtherRobotsRetry(ticket, at: now) ?? step
+        }
+        if case .fetch(let next, let afterMs, _) = step {
+            lane.frontier.enqueue(next, notBefore: now.advanced(byMs: afterMs))
+        } else {
+            lane.frontier.robotsKnown(step == .allowAll ? .allowAll : .disallowAll, of: ticket.home, at: now)
+        }
+        pump(lane)
+    }
+
+    private func obey(_ retryAfterMs: Int?, _ url: WebURL, _ lane: Lane) {
+        guard let retryAfterMs, let site = indices[url.host] else { return }
+        allowedAtMs[site] = max(allowedAtMs[site], elapsedMs + retryAfterMs)
+        lane.frontier.block(hostOf: url, until: now.advanced(byMs: retryAfterMs))
+    }
+
     private func send(_ leased: Fetch) {
         var fetch = leased
         let index = fetch.entry.payload
         let site = web.sites[index]
         link.inFlight += 1
         fetch.lane.frontier.requestLeft(fetch.id, at: now)
-        if elapsedMs < allowedAtMs[index] { earlyRequests += 1 }
-        allowedAtMs[index] = elapsedMs + web.delayMs
+        countRequest(to: index)
+        requestsMs[index].append(elapsedMs)
         fetch.firstByteMs = site.latencyMs * Int.random(in: 90...110, using: &random) / 100 + link.queueMs
         fetch.isNewConnection = elapsedMs >= connectedUntilMs[index]
         if fetch.isNewConnection, site.fault != .dropsSYNs { link.connected(to: site) }
@@ -201,7 +256,14 @@ final class SimulatedCrawl {
         case .resets, .lossy: return after(ms: fetch.firstByteMs) { self.fail(fetch, .reset) }
         case .always(let refusal): status = refusal
         case .random(let refusal, let share): if chance < share { status = refusal }
-        case .outage(let range): if range.contains(elapsedMs) { status = 503 }
+        case .outage(let range, let error): if range.contains(elapsedMs) { status = error }
+        case .maintenance:
+            status = 503
+            retryAfterMs = 3_600_000
+        case .refusesSomePages: if Int(fetch.entry.url.path.dropFirst()) == 1 + index % 8 { status = 429 }
+        case .timesOut(let share):
+            if chance < share { return after(ms: 15_000) { self.fail(fetch, .timeoutFirstByte) } }
+        case .slows(let range): if range.contains(elapsedMs) { fetch.firstByteMs *= 10 }
         case nil: break
         }
         if let limit = site.limit {
@@ -209,7 +271,7 @@ final class SimulatedCrawl {
                 status = 429
                 retryAfterMs = web.limits[limit].retryAfterMs
             }
-            if elapsedMs >= 60_000 { if status == 200 { limited.served += 1 } else { limited.refused += 1 } }
+            if elapsedMs >= 120_000 { if status == 200 { limited.served += 1 } else { limited.refused += 1 } }
         }
         after(ms: fetch.firstByteMs) { [self] in
             if status == 200, link.carries(fetch, from: site) { return }
@@ -232,16 +294,12 @@ final class SimulatedCrawl {
         }
         lane.frontier.fetchEnded(
             fetch.id, sentAt: nil, HostReport(status: status, afterMs: Double(fetch.firstByteMs), at: now))
-        if let retryAfterMs { allowedAtMs[site] = max(allowedAtMs[site], elapsedMs + retryAfterMs) }
+        obey(retryAfterMs, fetch.entry.url, lane)
         let verdict = lane.classifier.answered(
             status, redirectTarget: nil, retryAfterMs: retryAfterMs, progress(fetch), random: random.next(),
             at: now)
         let response = SiteResponse(status: status, retryAfterMs: retryAfterMs, startedAt: fetch.startedAt)
-        let (step, pauseMs) = lane.frontier.amend(verdict.step, of: fetch.id, after: response, at: now)
-        for case let ms? in [retryAfterMs, pauseMs] {
-            lane.frontier.block(hostOf: fetch.entry.url, until: now.advanced(byMs: ms))
-        }
-        follow(step, fetch)
+        follow(lane.frontier.amend(verdict.step, of: fetch.id, after: response, at: now), fetch)
     }
 
     private func fail(_ fetch: Fetch, _ kind: ErrorKind) {
@@ -281,8 +339,11 @@ final class SimulatedCrawl {
         lane.inFlight -= 1
         switch step {
         case .retry(let ms, let blocksHost):
-            if blocksHost { lane.frontier.block(hostOf: fetch.entry.url, until: now.advanced(byMs: ms)) }
-            lane.frontier.retry(fetch.id, notBefore: now.advanced(byMs: ms))
+            if blocksHost {
+                lane.frontier.block(hostOf: fetch.entry.url, until: now.advanced(byMs: ms), for: .backoff)
+            }
+            let waitMs = lane.frontier.retryMs(ms, of: fetch.id, at: now)
+            lane.frontier.retry(fetch.id, notBefore: now.advanced(byMs: waitMs))
         case .retryLocally(let ms):
             lane.frontier.retry(fetch.id, notBefore: now.advanced(byMs: ms), after: .machine)
         case .parse:

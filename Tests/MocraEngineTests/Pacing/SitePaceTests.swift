@@ -15,14 +15,14 @@ struct SitePaceTests {
         #expect(crawl.elapsedMs <= 100_000)
     }
 
-    @Test(arguments: [1, 60], [nil, 1_000])
+    @Test(arguments: [1, 60], [nil, 1_000, 60_000])
     func `a crawl runs close to a site's rate limit, and few of its requests are refused`(
         hosts: Int, windowMs: Int?
     ) throws {
         for retryAfterMs in [nil, 1_000] {
             var web = PlantedWeb(lanes: 2)
             web.add(
-                hosts, pages: 1_200 / hosts,
+                hosts, pages: (windowMs == 60_000 ? 3_000 : 1_200) / hosts,
                 limit: .init(perSecond: 5, windowMs: windowMs, retryAfterMs: retryAfterMs))
             let crawl = try SimulatedCrawl(web)
             #expect(crawl.efficiency >= 0.7)
@@ -72,6 +72,86 @@ struct SitePaceTests {
         web.add(1, pages: 100) { _ in .outage(ms: fromMs..<fromMs + 1_200_000) }
         let crawl = try SimulatedCrawl(web)
         #expect(crawl.arrivalsMs.count == 100 + others)
+    }
+
+    @Test(arguments: [35_000, 1_200_000], [0, 1_000])
+    func `a site is back at full pace as soon as its outage has ended`(outageMs: Int, delayMs: Int) throws {
+        var web = PlantedWeb(delayMs: delayMs, concurrency: delayMs == 0 ? 4 : 1)
+        web.add(2, pages: 1)
+        web.add(1, pages: 800, latencyMs: 400) { _ in .outage(ms: 20_000..<20_000 + outageMs) }
+        let crawl = try SimulatedCrawl(web)
+        #expect(crawl.arrivalsMs.count == 802)
+        let later = crawl.arrivalsMs.filter { $0 >= 20_400 + outageMs }
+        let pages = later.count { $0 < later[0] + 30_000 }
+        #expect(pages >= (delayMs == 0 ? 270 : 29))
+    }
+
+    @Test(arguments: [502, 503], [false, true])
+    func `a site that is down for a job's first 55 seconds loses no page`(status: Int, robots: Bool) throws {
+        for seed in 1...UInt64(5) {
+            var web = PlantedWeb(delayMs: seed % 2 == 0 ? 0 : 1_000, lanes: 2, obeysRobots: robots)
+            web.add(1, pages: 3)
+            web.add(1, pages: seed > 3 ? 1 : 6) { _ in .outage(ms: 0..<55_000, status: status) }
+            let crawl = try SimulatedCrawl(web, seed: seed)
+            #expect(crawl.wrongErrors == 0, "seed \(seed)")
+            #expect(crawl.earlyRequests == 0)
+        }
+    }
+
+    @Test func `a crawl's only site and a single bad page get no longer than their retries`() throws {
+        var web = PlantedWeb(delayMs: 1_000, obeysRobots: true)
+        web.add(1, pages: 1) { _ in .always(status: 500) }
+        #expect(try SimulatedCrawl(web).elapsedMs < 40_000)
+        web.sites = []
+        web.add(2, pages: 9) { _ in .refusesSomePages }
+        #expect(try SimulatedCrawl(web).elapsedMs < 55_000)
+    }
+
+    @Test(arguments: [false, true])
+    func `a Retry-After beyond a host's patience ends the job without another request`(ofRobots: Bool) throws
+    {
+        var web = PlantedWeb(delayMs: 1_000, lanes: 2, obeysRobots: true)
+        web.add(3, pages: 20)
+        web.add(1, pages: 5) { _ in .maintenance(ofRobots: ofRobots) }
+        let crawl = try SimulatedCrawl(web)
+        #expect(crawl.elapsedMs < 30_000)
+        #expect(crawl.requestsMs[3].count == (ofRobots ? 0 : 1))
+        #expect(crawl.abandoned.map { $0.retryAt != nil } == [true])
+    }
+
+    @Test func `a host keeps its queue through its Retry-After while a slow site has work`() throws {
+        var web = PlantedWeb(lanes: 2)
+        web.add(1, pages: 400, latencyMs: 10_000)
+        web.add(1, pages: 5) { _ in .maintenance(ofRobots: false) }
+        #expect(try SimulatedCrawl(web).requestsMs[1].count == 2)
+    }
+
+    @Test(arguments: [(2_500, false), (6_500, true)])
+    func `only a host that has served five pages is awaited for long`(fromMs: Int, isAwaited: Bool) throws {
+        var web = PlantedWeb(delayMs: 1_000)
+        web.add(1, pages: 1)
+        web.add(1, pages: 40) { _ in .outage(ms: fromMs..<600_000) }
+        let crawl = try SimulatedCrawl(web)
+        #expect(isAwaited ? crawl.wrongErrors == 0 : (60_000..<75_000).contains(crawl.elapsedMs))
+    }
+
+    @Test(arguments: [
+        PlantedWeb.Fault.timesOut(share: 0.5), .random(status: 503, share: 0.7), .slows(ms: 20_000..<120_000),
+    ])
+    func `a struggling host gets fewer requests than its delay allows`(fault: PlantedWeb.Fault) throws {
+        var web = PlantedWeb(delayMs: 500, concurrency: 32)
+        web.add(1, pages: 400) { _ in fault }
+        let requests = try SimulatedCrawl(web).requestsMs[0].count { (20_000..<80_000).contains($0) }
+        #expect(requests <= 80, "of 120")
+    }
+
+    @Test(arguments: [0, 1_000])
+    func `neighbours that each refuse one page at any rate do not slow each other`(delayMs: Int) throws {
+        var web = PlantedWeb(delayMs: delayMs, lanes: 2)
+        web.add(80, pages: 9, latencyMs: 20, platform: "campus") { _ in .refusesSomePages }
+        let crawl = try SimulatedCrawl(web)
+        #expect(crawl.arrivalsMs.count == 640)
+        #expect(crawl.arrivalsMs.last ?? .max <= 30_000)
     }
 
     @Test func `a host in an outage is not abandoned while other hosts still have pages to crawl`() throws {

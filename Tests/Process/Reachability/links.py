@@ -101,12 +101,13 @@ def test_a_server_that_queues_its_handshakes_is_not_flooded(lab):
 
 
 @isolated
-def test_one_host_can_fill_the_link(lab):
+def test_the_advice_for_one_host_that_fills_the_link_mentions_the_link(lab):
     server = Site(lab, {f"/{n}": Reply("x" * 100_000) for n in range(20)})
     shape_link(server.port, 3)
     name = write_list(lab, [server.url + path for path in server.pages])
-    summary = json.loads(run(lab, "crawl", "--from", name, *LIST, "--json").stdout)
-    assert outcomes(lab) == {200: 20} and summary["limited_by"] == "link", summary
+    summary = run(lab, "crawl", "--from", name, *LIST).stderr
+    advice = [line for line in summary.splitlines() if line.startswith("speed")]
+    assert outcomes(lab) == {200: 20} and "link" in advice[-1], advice
 
 
 @isolated

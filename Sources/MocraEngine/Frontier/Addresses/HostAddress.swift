@@ -23,7 +23,7 @@ struct HostAddress: Sendable {
     private var knowledge = Knowledge.unknown
     private var running = 0
     /// Whether the host is queued for a slot.
-    private var isWaiting = false
+    private(set) var isWaiting = false
     /// When its last fetch began.
     private var begunAt = LoopInstant(nanoseconds: 0)
     /// Whether its lookup is for a robots.txt, and holds one of the lane's robots.txt slots.

@@ -33,10 +33,14 @@ struct HostMachine: Sendable {
     var rateGroup: RateGroups.Membership = RateGroups.Membership()
     /// When it may next ask its rate group for a turn.
     var groupTurnAt: LoopInstant = LoopInstant(nanoseconds: 0)
-    /// Whether it has served a page or sent Retry-After, so that a crawl waits for it.
-    var isWorthWaiting: Bool = false
-    /// Whether its last request failed or was refused.
-    var isFailing: Bool = false
+    /// The latest turn that its module's rate limit has given to one of its requests.
+    var moduleTurnAt: LoopInstant = LoopInstant(nanoseconds: 0)
+    /// Its pages and redirects, up to `FailureBudget.provenPages`.
+    var served: UInt8 = 0
+    /// Whether it has returned any status, for a page or a robots.txt.
+    var hasResponded: Bool = false
+    /// Nil unless its last request failed or was refused.
+    var trouble: HostTrouble?
     /// Response timeouts in a row. Nil unless `FrontierLimits.failsHostsEarly` is set.
     var timeouts: UInt8?
 
@@ -77,7 +81,7 @@ struct HostMachine: Sendable {
             origins[first.origin].queue.insert(first.record)
         }
         guard var index = bestOrigin(table) else { return nil }
-        if politeness.restCount > 0 || politeness.refusals.streak >= 3, politeness.allowsStart(at: now) {
+        if politeness.restCount > 0 || politeness.backoff.streak >= 3, politeness.allowsStart(at: now) {
             index = chooseTrial(table) ?? index
         }
         guard let record = origins[index].queue.first else { return nil }
@@ -165,6 +169,12 @@ struct HostMachine: Sendable {
         if isDropped { forgetRobots() }
     }
 
+    mutating func noteFailure(_ failure: FetchFailure, startedAt: LoopInstant, isNewPage: Bool = false) {
+        trouble = HostTrouble(
+            since: trouble?.since ?? startedAt, last: failure,
+            pages: (trouble?.pages ?? 0) + (isNewPage ? 1 : 0))
+    }
+
     /// Undoes the `.fetch` step that `next` has just returned.
     mutating func takeBack(isFirst: Bool) {
         politeness.spared()
@@ -187,9 +197,33 @@ struct HostMachine: Sendable {
 
     /// Whether a lookup, a fetch, an address or another host depends on it, so that it must stay in memory.
     var isBusy: Bool {
-        isLoading || !tickets.isEmpty || politeness.active > 0 || politeness.subrequests > 0
-            || address.isInUse
-            || origins.contains { if case .fetching = $0.robots { true } else { false } }
+        isLoading || !tickets.isEmpty || isFetching || politeness.subrequests > 0 || address.isInUse
+    }
+
+    /// Whether a request for a page or a robots.txt is in flight.
+    var isFetching: Bool {
+        politeness.active > 0
+            || tickets.isEmpty && origins.contains { if case .fetching = $0.robots { true } else { false } }
+    }
+
+    var isProven: Bool { served >= FailureBudget.provenPages }
+
+    /// Why it cannot start its next request; nil if it has no work. Complexity: O(origins).
+    var wait: HostWait? {
+        let hasNext = waitingCount > delayed.count || !tickets.isEmpty
+        guard hasNext || delayed.count > 0 || politeness.active > 0 else { return nil }
+        let then: Bottleneck = trouble != nil ? .backoff : address.isWaiting ? .addressConcurrency : .sites
+        var wait = HostWait(then: then)
+        wait.add(moduleTurnAt, .moduleRate)
+        guard hasNext || politeness.active == 0 else { return wait }
+        if !address.isWaiting { politeness.explain(&wait) }
+        wait.add(groupTurnAt, .rateLimit)
+        if let turn = address.turnAt { wait.add(turn, .addressDelay) }
+        // A retry that obeys Retry-After is due a moment after the host.
+        if !hasNext, let retry = delayed.first?.notBefore, retry > wait.until.advanced(byMs: 100) {
+            wait.add(retry, .backoff)
+        }
+        return wait
     }
 
     /// Its memory without its requests, and with its entries in the lane's tables.
@@ -221,9 +255,9 @@ struct HostMachine: Sendable {
         return waiting
     }
 
-    /// The minimum time to drain its queues at the current delay. Units: milliseconds. Complexity:
-    /// O(origins).
-    var waitMs: Int { politeness.distanceMs > 0 ? waitingCount * politeness.distanceMs : 0 }
+    /// The minimum time to drain its queues at the current delay, or 0 while it fails. Units: milliseconds.
+    /// Complexity: O(origins).
+    var waitMs: Int { politeness.isPaced && trouble == nil ? waitingCount * politeness.distanceMs : 0 }
 
     /// The earliest time at which `next` may return a step; nil if that depends on an event.
     ///

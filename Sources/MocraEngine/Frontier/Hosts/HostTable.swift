@@ -50,7 +50,7 @@ struct HostTable: Sendable {
         let order = rules.order(for: host)
         if order != FrontierOrder() { machine.heed(order) }
         if let restartedAt {
-            machine.politeness.block(until: restartedAt.advanced(byMs: limits.delayMs))
+            machine.politeness.block(until: restartedAt.advanced(byMs: limits.delayMs), for: .politeness)
             // Unlike a block, this wait ends when the operator's delay does.
             if order.delayMs != nil { machine.politeness.noteRequest(at: restartedAt) }
         }
@@ -66,14 +66,16 @@ struct HostTable: Sendable {
     }
 
     /// Applies what the store has about a host. No request to it starts before `instant`.
-    mutating func restore(_ index: Int, _ known: StoredHost, blockedUntil instant: LoopInstant) {
+    mutating func restore(
+        _ index: Int, _ known: StoredHost, blockedUntil instant: LoopInstant, for reason: Bottleneck
+    ) {
         machines[index].isLoading = false
         machines[index].traps?.close(known.closedShapes)
         machines[index].traps?.suspect(known.suspects)
         machines[index].budget.restore(known)
         machines[index].politeness.crawlDelay(ms: min(known.crawlDelayMs, limits.crawlDelayMaxMs))
-        machines[index].politeness.restore(penaltyMs: known.penaltyMs)
-        machines[index].politeness.block(until: instant)
+        machines[index].politeness.restore(pauseMs: known.pauseMs)
+        machines[index].politeness.block(until: instant, for: reason)
     }
 
     /// Removes an idle host, and returns any remaining delay for the caller to persist. If that delay ends
@@ -82,8 +84,7 @@ struct HostTable: Sendable {
         let owedUntil = machines[index].politeness.owedUntil
         guard owedUntil <= now || owedUntil > now.advanced(byMs: 2_000) else { return nil }
         let evicted = EvictedHost(
-            index: index, name: machines[index].name, penaltyMs: machines[index].politeness.penaltyMs,
-            blockedUntil: owedUntil > now ? owedUntil : nil)
+            index: index, name: machines[index].name, blockedUntil: owedUntil > now ? owedUntil : nil)
         indicesByName[evicted.name[...]] = nil
         machines[index] = HostMachine(
             name: "", politeness: HostPoliteness(delayMs: 0, concurrency: 1), budget: HostBudget(limits))

@@ -3,7 +3,7 @@
 ///
 /// ```
 /// format (1 byte, 4) | Crawl-delay in ms, capped | not before (signed ms, or 0) | shapes | key of each
-///                    | penalty in ms | pages | bytes | suspects | key and repeats of each | time in ms
+///                    | pause in ms | pages | bytes | suspects | key and repeats of each | time in ms
 /// ```
 /// Format 1 ends before the shapes, format 2 after them, and format 3 before the time.
 struct StoredHost: Sendable, Equatable {
@@ -11,12 +11,12 @@ struct StoredHost: Sendable, Equatable {
     static let suspectsMax = 64
 
     var crawlDelayMs = 0
-    /// No request before that (Retry-After).
+    /// No request before that: the end of a Retry-After or of a pause.
     var blockedUntil: WallClockInstant?
     /// The shapes of URLs that were closed as traps (`URLShape`).
     var closedShapes: [UInt64] = []
-    /// The adaptive delay's penalty (`AdaptiveDelayMachine`).
-    var penaltyMs = 0
+    /// The length of its last pause, from which the next one grows (`BackoffMachine`).
+    var pauseMs = 0
     /// The used part of its budget; 0 if it has no budget.
     var pages = 0
     var bytes = 0
@@ -31,7 +31,7 @@ struct StoredHost: Sendable, Equatable {
         writer.signed(blockedUntil?.milliseconds ?? 0)
         writer.number(closedShapes.count)
         for key in closedShapes { writer.number(key) }
-        writer.number(penaltyMs)
+        writer.number(pauseMs)
         writer.number(pages)
         writer.number(bytes)
         writer.number(suspects.count)
@@ -60,7 +60,7 @@ struct StoredHost: Sendable, Equatable {
             for _ in 0..<(try reader.count()) { closedShapes.append(try reader.number()) }
         }
         if format >= 3 {
-            penaltyMs = try reader.count()
+            pauseMs = try reader.count()
             pages = try reader.count()
             self.bytes = try reader.count()
             for _ in 0..<(try reader.count()) { suspects[try reader.number()] = try reader.byte() }

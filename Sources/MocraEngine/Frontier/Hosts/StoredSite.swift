@@ -7,7 +7,7 @@ import MocraFastPath
 /// "site/" | host without "www." | " r" | URL of a robots.txt:
 ///     agent | time received (signed ms) | patterns | start, end and flags of each rule
 /// "site/" | host without "www." | " m" | `Mirrors.Verdict.site` (8 bytes): 1 if the name with www stays
-/// "site/" | host without "www." | " s" | host: 1, once it has served a page
+/// "site/" | host without "www." | " s" | host: 1, once it has served `FailureBudget.provenPages`
 /// ```
 struct StoredSite: Sendable {
     /// The last robots.txt of an origin that could be read.

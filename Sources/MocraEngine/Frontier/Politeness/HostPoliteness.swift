@@ -13,12 +13,12 @@ struct HostPoliteness: Sendable, Equatable {
     let concurrency: Int
     /// The delay that robots.txt asks for, already capped. Units: milliseconds.
     private(set) var crawlDelayMs = 0
-    /// The effective delay: the longer of the two, or more for a failing host. Units: milliseconds.
+    /// The effective delay: the longer of the two, or more for a slow or limiting host. Units: milliseconds.
     private(set) var distanceMs: Int
     /// Nil if the delay does not adapt.
     private var adaptive: AdaptiveDelayMachine?
     private var rateSearch: RateSearchMachine = RateSearchMachine()
-    private(set) var refusals: RecentRefusals = RecentRefusals()
+    private(set) var backoff: BackoffMachine = BackoffMachine()
     private var breaker = HostBreakerMachine()
     /// Fetches in flight.
     private(set) var active = 0
@@ -28,6 +28,9 @@ struct HostPoliteness: Sendable, Equatable {
     /// The previous value of `lastStart`, for `returnTurn`.
     private var startBefore: LoopInstant?
     private var blockedUntil = LoopInstant(nanoseconds: 0)
+    private(set) var blockReason: Bottleneck = .backoff
+    /// Whether its last fetch outlasted the delay, so that a shorter delay would not have helped.
+    private var outlastsDelay: Bool = false
     /// An operator's replacement for the configured delay, or -1. Units: milliseconds.
     private var orderedMs: Int32 = -1
     /// Subrequests that wait or are in flight. They go before new pages.
@@ -35,7 +38,7 @@ struct HostPoliteness: Sendable, Equatable {
     /// The end of an operator's block. Unlike `blockedUntil`, it can be lifted.
     private var heldUntil = LoopInstant(nanoseconds: 0)
 
-    /// - Parameter adaptiveMsMax: The longest delay for a failing host. Nil turns adaptation off.
+    /// - Parameter adaptiveMsMax: The longest pause or adapted delay. Nil turns adaptation off.
     init(delayMs: Int, concurrency: Int, adaptiveMsMax: Int? = nil) {
         precondition(delayMs >= 0 && concurrency > 0)
         self.delayMs = delayMs
@@ -46,7 +49,8 @@ struct HostPoliteness: Sendable, Equatable {
 
     /// Whether no fetch may start until another ends or sends its request.
     var isFull: Bool {
-        active + Int(subrequests) >= (breaker.isTrying ? 1 : concurrency) || (isPaced && unsent > 0)
+        let isProbed = breaker.isTrying || backoff.pauseMs > 0
+        return active + Int(subrequests) >= (isProbed ? 1 : concurrency) || (isPaced && unsent > 0)
     }
 
     /// Whether the host has a delay.
@@ -118,8 +122,24 @@ struct HostPoliteness: Sendable, Equatable {
     mutating func returnTurn() { if isPaced { lastStart = startBefore } }
 
     /// Blocks the host until `instant`. It never shortens a block.
-    mutating func block(until instant: LoopInstant) {
-        blockedUntil = max(blockedUntil, instant)
+    mutating func block(until instant: LoopInstant, for reason: Bottleneck = .backoff) {
+        guard instant > blockedUntil else { return }
+        // The retry policy repeats a Retry-After a moment later.
+        if blockReason != .retryAfter || instant > blockedUntil.advanced(byMs: 500) { blockReason = reason }
+        blockedUntil = instant
+    }
+
+    /// Adds the parts of `nextStart`, each with its reason.
+    func explain(_ wait: inout HostWait) {
+        if let lastStart, active == 0 || !outlastsDelay {
+            let setting: Bottleneck =
+                askedMs == crawlDelayMs ? .crawlDelay : orderedMs < 0 ? .politeness : .operatorOrder
+            let reason: Bottleneck =
+                distanceMs > askedMs ? .rateLimit : wait.then.isFailure ? wait.then : setting
+            if isPaced { wait.add(lastStart.advanced(byMs: distanceMs), reason) }
+        }
+        wait.add(blockedUntil, blockReason)
+        wait.add(heldUntil, .operatorOrder)
     }
 
     /// Whether an operator's block is in effect at `now`.
@@ -138,55 +158,58 @@ struct HostPoliteness: Sendable, Equatable {
         adapt()
     }
 
-    /// The temporary minimum delay after failures. Units: milliseconds.
-    var penaltyMs: Int { adaptive?.penaltyMs ?? 0 }
+    /// As `BackoffMachine.restore`.
+    mutating func restore(pauseMs: Int) { if adaptive != nil { backoff.restore(pauseMs: pauseMs) } }
 
-    /// Restores the penalty from an earlier process.
-    mutating func restore(penaltyMs: Int) {
-        adaptive?.restore(penaltyMs: penaltyMs)
-        adapt()
-    }
-
-    /// Updates the breaker and the delay with the outcome of a fetch that began at `startedAt`. `isFirst`
-    /// says whether it was the URL's first attempt.
-    mutating func heard(_ report: HostReport, startedAt: LoopInstant, isFirst: Bool = true) {
-        let askedMs = askedMs
+    /// Takes the outcome of a fetch that began at `startedAt`. Returns the backoff's pause, if one begins.
+    ///
+    /// - Parameters:
+    ///   - isFirst: Whether it was the URL's first attempt.
+    ///   - pauseMsMax: A bound on any pause that begins now.
+    @discardableResult
+    mutating func heard(
+        _ report: HostReport, startedAt: LoopInstant, isFirst: Bool = true, pauseMsMax: Int = .max
+    ) -> Int? {
+        let now = report.at
+        var pauseMs: Int?
+        outlastsDelay = delayEnd(after: now) == now
         switch report.sign {
         case .answered(let latencyMs):
             breaker.answered(startedAt: startedAt)
-            adaptive?.answered(afterMs: latencyMs, asked: askedMs)
-            refusals.served(startedAt: startedAt)
-            rateSearch.served(startedAt: startedAt, at: report.at, askedMs: askedMs)
+            adaptive?.answered(afterMs: latencyMs)
+            backoff.served(startedAt: startedAt)
+            rateSearch.served(startedAt: startedAt, at: now, askedMs: askedMs)
         case .overloaded(let failure):
-            breaker.refused(failure, startedAt: startedAt, at: report.at)
-            if failure.kind != .slow {
-                refusals.refused(startedAt: startedAt, at: report.at, isFirst: isFirst)
+            breaker.refused(failure, startedAt: startedAt, at: now)
+            pauseMs = refused(failure, startedAt: startedAt, isFirst: isFirst, at: now)
+        case .timedOut(let failure), .unreachable(let failure):
+            // Once the breaker is open, its own backoff applies.
+            if case .timedOut = report.sign, !breaker.isTrying {
+                pauseMs = refused(failure, startedAt: startedAt, isFirst: isFirst, at: now)
             }
-            let isScattered = failure.kind != .slow && refusals.mostlyServes
-            // Neither a URL that is refused again and again nor a site that is down says anything about the
-            // rate.
-            if isFirst, isScattered || failure.kind == .http429 {
-                rateSearch.refused(startedAt: startedAt, at: report.at, askedMs: askedMs)
+            if let rest = breaker.failed(failure, startedAt: startedAt, isFirst: isFirst, at: now) {
+                block(until: now.advanced(byMs: min(now.milliseconds(to: rest), pauseMsMax)))
             }
-            if !isScattered { adaptive?.strained(startedAt: startedAt, at: report.at, asked: askedMs) }
-        case .timedOut(let failure):
-            // Once the breaker is open, its backoff applies and the delay grows no further.
-            if !breaker.isTrying {
-                adaptive?.strained(startedAt: startedAt, at: report.at, asked: askedMs)
-            }
-            failed(failure, startedAt: startedAt, isFirst: isFirst, at: report.at)
-        case .unreachable(let failure):
-            failed(failure, startedAt: startedAt, isFirst: isFirst, at: report.at)
-        case .reset, .unclear: return
+        case .reset, .unclear: return nil
         }
         adapt()
+        guard let pauseMs else { return nil }
+        block(until: now.advanced(byMs: min(pauseMs, pauseMsMax)))
+        return min(pauseMs, pauseMsMax)
     }
 
-    private mutating func failed(
+    private mutating func refused(
         _ failure: FetchFailure, startedAt: LoopInstant, isFirst: Bool, at now: LoopInstant
-    ) {
-        let rest = breaker.failed(failure, startedAt: startedAt, isFirst: isFirst, at: now)
-        if let rest { block(until: rest) }
+    ) -> Int? {
+        let pauseMs = backoff.refused(
+            startedAt: startedAt, at: now, askedMs: askedMs, pauseMsMax: adaptive?.delayMsMax ?? 0)
+        // Neither a URL that is refused again and again nor a site that is down says anything about the rate.
+        if isFirst, backoff.mostlyServes || failure.kind == .http429 {
+            rateSearch.refused(startedAt: startedAt, at: now, askedMs: askedMs)
+        } else if backoff.isDown, failure.kind != .http429 {
+            rateSearch = RateSearchMachine()
+        }
+        return pauseMs
     }
 
     /// A group has taken the blame for the host's refusals, and searches for the rate in its place.

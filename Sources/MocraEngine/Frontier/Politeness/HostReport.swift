@@ -55,13 +55,9 @@ struct HostReport: Sendable, Equatable {
     }
 
     init(status: Int, afterMs latencyMs: Double?, at now: LoopInstant, bytes: Int = 0) {
-        var sign = Sign.answered(afterMs: latencyMs)
-        if status == 429 || status == 503 {
-            sign = .overloaded(
-                FetchFailure(
-                    kind: status == 429 ? .http429 : .http503,
-                    message: "the server returned status \(status)", isRetryable: true))
-        }
+        let sign: Sign =
+            status == 429 || status == 503
+            ? .overloaded(FetchFailure(status: status)) : .answered(afterMs: latencyMs)
         self.init(sign, at: now, bytes: bytes)
     }
 
@@ -80,5 +76,14 @@ struct HostReport: Sendable, Equatable {
         default:
             self.init(.unclear, at: now)
         }
+    }
+}
+
+extension FetchFailure {
+    /// The failure that a 429 or a server error stands for.
+    init(status: Int) {
+        self.init(
+            kind: ErrorKind(status: status) ?? .http5xx, message: "the server returned status \(status)",
+            isRetryable: true)
     }
 }

@@ -32,7 +32,11 @@ final class RateGroups: Sendable {
     var isActive: Bool { hasRefusals.load(ordering: .relaxed) }
 
     /// Returns whether a group takes the blame for a 429, so that the attempt does not count.
-    func refused(_ host: inout HostMachine, startedAt: LoopInstant, at now: LoopInstant) -> Bool {
+    ///
+    /// - Parameter isRetry: Whether the URL has failed before.
+    func refused(_ host: inout HostMachine, startedAt: LoopInstant, isRetry: Bool, at now: LoopInstant)
+        -> Bool
+    {
         hasRefusals.store(true, ordering: .relaxed)
         if startedAt >= host.rateGroup.refusedAt {
             host.rateGroup.refusals += 1
@@ -41,7 +45,9 @@ final class RateGroups: Sendable {
         let name = host.name[...].stableHash
         let earlierKeys = keys(of: &host)
         host.rateGroup.address = host.address.value?.fingerprint
-        for key in keys(of: &host) where host.rateGroup.refusals <= Self.refusalsMax.evidence {
+        // A site that serves its other pages may refuse this URL at any rate.
+        let isEvidence = host.rateGroup.refusals <= Self.refusalsMax.evidence && !(isRetry && host.served > 0)
+        for key in keys(of: &host) where isEvidence {
             // A host that joins has not kept to the group's rate, and so says nothing about it.
             guard earlierKeys.contains(key) || groups[key]?.intervalMs == nil else { continue }
             groups.update(key, default: RateGroupMachine()) {

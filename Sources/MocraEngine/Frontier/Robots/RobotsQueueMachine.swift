@@ -59,6 +59,9 @@ struct RobotsQueueMachine: Sendable {
         return first.host
     }
 
+    /// The host that is due first. Complexity: O(1).
+    var first: (host: Int, at: LoopInstant)? { waiting.first }
+
     /// When the next fetch may begin; nil if that depends on an event. Complexity: O(1).
     var readyAt: LoopInstant? { hasRoom ? waiting.first?.at : nil }
 }

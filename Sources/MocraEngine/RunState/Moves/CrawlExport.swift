@@ -140,7 +140,7 @@ package struct CrawlExport {
             } catch {
                 throw .corrupt(path: store.path, reason: "host \(name): \(error)")
             }
-            let delayMs = max(row.crawlDelayMs, row.penaltyMs)
+            let delayMs = row.crawlDelayMs
             let untilMs = max(
                 row.blockedUntil?.milliseconds ?? 0, delayMs > Self.shortDelayMs ? nowMs + Int64(delayMs) : 0)
             if untilMs > nowMs, let host = HostOrder.name(name) { waits[host] = untilMs }

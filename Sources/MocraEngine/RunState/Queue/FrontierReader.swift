@@ -18,6 +18,8 @@ struct FrontierReader {
         var hosts: [String] = []
         /// How many hosts to take from the index.
         var scan: Int?
+        /// Whether a host's row must count its pages, even if it had no budget when they were fetched.
+        var countsPages: Bool = false
 
         var isEmpty: Bool { readings.isEmpty && hosts.isEmpty && scan == nil }
     }
@@ -39,7 +41,11 @@ struct FrontierReader {
         for reading in query.readings { result.rows.append(try rows(reading)) }
         for name in query.hosts {
             let value = try frontier.store.value(.hosts, Array(name.utf8))
-            let row = try value.map { value throws(StoreError) in unsafe try host(value.span.bytes) }
+            var row = try value.map { value throws(StoreError) in unsafe try host(value.span.bytes) }
+            if query.countsPages, row?.pages ?? 0 == 0, case let pages = try donePages(of: name), pages > 0 {
+                row = row ?? StoredHost()
+                row?.pages = pages
+            }
             let domain = try StoredDomain(DomainBudgets.domain(ofHost: name[...]), in: frontier.store)
             result.hosts.append((name, row, domain, try StoredSite(name, in: frontier.store)))
         }
@@ -49,6 +55,17 @@ struct FrontierReader {
             }
         }
         return result
+    }
+
+    /// Complexity: O(the host's URLs).
+    private func donePages(of name: String) throws(StoreError) -> Int {
+        var writer = RowWriter()
+        writer.sortable(frontier.layout.hostKey(name[...]))
+        var pages = 0
+        try HostLogRows.forEachEntry(
+            in: frontier.store, from: writer.bytes, below: writer.bytes + repeatElement(0xFF, count: 17)
+        ) { _, _, row in pages += row.fate == .done ? 1 : 0 }
+        return pages
     }
 
     /// Reads a host's rows in fetch order.

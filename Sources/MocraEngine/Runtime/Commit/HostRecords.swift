@@ -51,7 +51,10 @@ struct HostRecords {
 
     func loaded(_ site: StoredSite, of name: String, _ frontier: inout LaneFrontier) {
         guard let host = frontier.hosts.indicesByName[name[...]] else { return }
-        if site.hasServed { frontier.hosts[host].isWorthWaiting = true }
+        if site.hasServed {
+            frontier.hosts[host].served = FailureBudget.provenPages
+            frontier.hosts[host].hasResponded = true
+        }
         for verdict in site.mirrors { mirrors?.restore(verdict) }
         for (home, rules) in site.fallbacks(for: agent, at: .now()) {
             let origin = frontier.hosts[host].originIndex(of: home, obeysRobots: true)
@@ -75,9 +78,9 @@ struct HostRecords {
         // After a restart, only this row knows of the host's Retry-After.
         if blockMs > 0 { sharedHosts?.block(name, until: blockedUntil) }
         if let restartedAt {
-            blockedUntil = max(blockedUntil, restartedAt.advanced(byMs: max(row.crawlDelayMs, row.penaltyMs)))
+            blockedUntil = max(blockedUntil, restartedAt.advanced(byMs: row.crawlDelayMs))
         }
-        frontier.remember(name[...], row, domain: domain, blockedUntil: blockedUntil)
+        frontier.remember(name[...], row, domain: domain, blockedUntil: blockedUntil, at: instant)
         // A login or a robots.txt that was in flight may have added to the row while it was being read.
         if let early = rows[name] {
             row.blockedUntil = [row.blockedUntil, early.blockedUntil].compactMap(\.self).max()
@@ -89,10 +92,8 @@ struct HostRecords {
 
     /// Persists what the next visit of an evicted host must know, and drops its row from memory.
     mutating func evicted(_ host: EvictedHost, _ frontier: inout LaneFrontier) {
-        if host.blockedUntil != nil || host.penaltyMs != rows[host.name]?.penaltyMs ?? 0 {
+        if let until = host.blockedUntil {
             update(host.name, &frontier) { row in
-                row.penaltyMs = host.penaltyMs
-                guard let until = host.blockedUntil else { return }
                 // Both conversions between the clocks round down.
                 let waitMs = Int64(LoopInstant.now().milliseconds(to: until)) + 3
                 row.blockedUntil = WallClockInstant(

@@ -104,8 +104,8 @@ extension CrawlLane {
     }
 
     /// Pauses the URL's host for all runs, and across a restart.
-    func hold(_ url: WebURL, forMs ms: Int, from now: LoopInstant) {
-        frontier.block(hostOf: url, until: now.advanced(byMs: ms))
+    func hold(_ url: WebURL, forMs ms: Int, from now: LoopInstant, for reason: Bottleneck = .retryAfter) {
+        frontier.block(hostOf: url, until: now.advanced(byMs: ms), for: reason)
         context.politeness.sharedHosts?.hosts.block(String(url.host), until: now.advanced(byMs: ms))
         commitPath.updateHost(String(url.host), &frontier) { host in
             let until = WallClockInstant.now().milliseconds + Int64(ms)

@@ -7,6 +7,7 @@ extension CrawlLane {
     func report() -> RunProgress {
         var progress = statistics.progress(frontier, context)
         if !isStopping { progress.nextMs = frontier.readyAt.map { LoopInstant.now().milliseconds(to: $0) } }
+        progress.trouble = frontier.nextTrouble ?? progress.trouble
         progress.outage = reachability.outage
         progress.bottlenecks = bottlenecks.samples
         commitPath.report(to: &progress)

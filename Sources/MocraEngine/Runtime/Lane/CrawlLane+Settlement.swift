@@ -43,9 +43,10 @@ extension CrawlLane {
             frontier.finish(id)
             commitPath.released(attempt.page, &frontier)
             context.coordinator.removeOutstanding(1)
-        case .retry(let afterMs, let cause, let blocksHost):
+        case .retry(let waitMs, let cause, let blocksHost):
             let now = LoopInstant.now()
-            if blocksHost { hold(attempt.url, forMs: afterMs, from: now) }
+            if blocksHost { hold(attempt.url, forMs: waitMs, from: now, for: .backoff) }
+            let afterMs = cause == .target ? frontier.retryMs(waitMs, of: id, at: now) : waitMs
             recordRetry(attempt, afterMs: afterMs, cause)
             frontier.retry(id, notBefore: now.advanced(byMs: afterMs), after: cause)
             guard context.errorWatch.isHeld(attempt.module) else { return }
@@ -90,12 +91,18 @@ extension CrawlLane {
             return nil
         }
         switch verdict {
+        case .filter(.robots) where lacksRobots(attempt.id):
+            let last = frontier.hosts[attempt.entry.host].trouble?.last
+            let cause = last.map { ": " + $0.message } ?? ""
+            return FetchFailure(
+                kind: last?.kind ?? .http5xx, message: "robots.txt could not be read" + cause,
+                isRetryable: true)
         case .filter(let reason):
             // An operator can lift the block or raise the budget, and then retry the input.
             let isLiftable = attempt.rules?.reach.retriesRefusals == true && HoldReason(reason) != nil
             return FetchFailure(
                 kind: ErrorKind(rawValue: reason.rawValue) ?? .scope, message: reason.explanation,
-                isRetryable: isLiftable || reason == .robots && lacksRobots(attempt.id))
+                isRetryable: isLiftable)
         case .deadLetter(let kind, let message) where !keepsDeadLetter(attempt.id):
             return FetchFailure(kind: kind, message: message, isRetryable: false)
         default: return nil

@@ -229,12 +229,13 @@ import MocraFastPath
 
     /// Runs once a second while the lane has URLs.
     private func tick() {
-        bottlenecks.sample(on: self)
         let now = LoopInstant.now()
-        let isHeld = admission.hold(facts, at: now) != nil || reachability.outage != nil
-        let abandoned = frontier.abandonExpiredHosts(isLaneHeld: isHeld, at: now)
+        let (reason, hasWorkingHost) = frontier.waits.take(at: now)
+        bottlenecks.sample(hosts: reason, on: self)
+        let isBusy = hasWorkingHost || admission.hold(facts, at: now) != nil || reachability.outage != nil
+        let abandoned = frontier.abandonExpiredHosts(isBusy: isBusy, at: now)
         if let budget = frontier.sites.failureBudget { context.shardCalls?.progress.note(budget) }
-        for host in abandoned { statistics.warn(.hostAbandoned(host)) }
+        for host in abandoned { failures.abandoned(host, at: now, on: self) }
         if !abandoned.isEmpty { pump() }
     }
 
@@ -344,6 +345,7 @@ import MocraFastPath
                 return .report(id, .notSent)
             case .fetch(let id):
                 if frontier.entry(id).starts != 1 || takePageBudget(id, at: now) {
+                    if let pacedTurn, pacedTurn > now { frontier.awaitsTurn(id, until: pacedTurn) }
                     return .page(id, pacedTurn)
                 }
                 if policy.pageBudget == .keepsRest { return nil }

@@ -139,8 +139,8 @@ package struct RunMetrics {
             "Pages of continuous runs that are due and wait for their host.",
             Double(runs.reduce(0) { $0 + ($1.changes?.overdue ?? 0) }))
         writer.family("mocra_runs_limited", .gauge, "Active runs, by what limits their speed.")
-        for cause in Bottleneck.allCases {
-            writer.sample(runs.count { $0.bottleneck == cause }, ["by": cause.rawValue])
+        for cause in Bottleneck.allCases where cause.kind == cause {
+            writer.sample(runs.count { $0.bottleneck?.kind == cause }, ["by": cause.key])
         }
         writer.family("mocra_outage", .gauge, "1 while our own resolver, network or proxy does not work.")
         for part in Outage.Part.allCases {

@@ -45,9 +45,8 @@ struct AdmissionMachine {
         process.hold(facts, at: now()) ?? path.hold(facts)
     }
 
-    /// Names the hold. Without one, the limit is where the lane's leased pages wait, or else its sites.
-    func limit(_ facts: Facts, _ sample: Sample, at now: LoopInstant, sites: () -> Bottleneck?) -> Bottleneck?
-    {
+    /// Names the hold. Without one, the limit is where the lane's leased pages wait, or else its hosts.
+    func limit(_ facts: Facts, _ sample: Sample, hosts: Bottleneck?, at now: LoopInstant) -> Bottleneck? {
         let store: Bottleneck = sample.isProcessBusy ? .cpu : .store
         let shortage = sample.pathLimit ?? (sample.isLoopBusy ? .cpu : nil)
         switch hold(facts, at: now)?.reason {
@@ -67,6 +66,6 @@ struct AdmissionMachine {
         if isExhausted || sample.queued == 0, 2 * process.commitWaits > facts.busyWorkers { return store }
         // The other workers without a fetch are parsing.
         if isExhausted { return 2 * sample.inFlight >= facts.busyWorkers ? .connections : .cpu }
-        return sites()
+        return hosts
     }
 }

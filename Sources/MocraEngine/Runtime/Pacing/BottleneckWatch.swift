@@ -1,11 +1,5 @@
 import Glibc
 import MocraFastPath
-import Synchronization
-
-/// A run's `LinkUseMachine`, which its lanes share.
-final class LinkUseRecord: Sendable {
-    fileprivate let machine: Mutex<LinkUseMachine> = Mutex(LinkUseMachine())
-}
 
 /// Records once a second what limits a lane, for as long as the lane has URLs.
 ///
@@ -21,7 +15,6 @@ final class BottleneckWatch {
 
     private let loop: RingLoop?
     private var processUs: Int = 0
-    private var transfers: LinkUseMachine.Transfers = LinkUseMachine.Transfers()
     private var sampledAt: LoopInstant = LoopInstant(nanoseconds: 0)
     private var busyUs: Int = 0
 
@@ -34,17 +27,11 @@ final class BottleneckWatch {
         if !alarm.isSet { beginInterval() }
     }
 
-    /// - Parameter delayMs: The politeness delay of the page's host.
-    func pageArrived(_ timing: DownloadTiming, bytes: Int, delayMs: Int) {
-        transfers.add(timing, bytes: bytes, delayMs: delayMs)
-    }
-
-    func sample(on lane: isolated CrawlLane) {
+    /// - Parameter hosts: What the lane's hosts have waited for since the last call.
+    func sample(hosts: Bottleneck?, on lane: isolated CrawlLane) {
         alarm.fired()
         let hasWork = !lane.isStopping && lane.frontier.ledger.queued + lane.frontier.ledger.leased > 0
-        let (ended, since) = (exchange(&transfers, with: LinkUseMachine.Transfers()), sampledAt)
-        let isLinkBusy = lane.context.linkUse.machine.withLock { $0.sampled(ended, since: since, at: .now()) }
-        samples.record(hasWork ? reason(isLinkBusy: isLinkBusy, on: lane) : nil)
+        samples.record(hasWork ? reason(hosts: hosts, on: lane) : nil)
         lane.frontier.workingSet.sample(isLimitedByCPU: samples.current == .cpu || samples.current == .store)
         if hasWork { beginInterval() }
     }
@@ -56,7 +43,7 @@ final class BottleneckWatch {
         alarm.set(at: sampledAt.advanced(byMs: Self.intervalMs))
     }
 
-    private func reason(isLinkBusy: Bool, on lane: isolated CrawlLane) -> Bottleneck? {
+    private func reason(hosts: Bottleneck?, on lane: isolated CrawlLane) -> Bottleneck? {
         switch lane.reachability.outage?.part {
         case .resolver?: return .resolver
         case .network?: return .link
@@ -73,11 +60,7 @@ final class BottleneckWatch {
             if lane.frontier.lookups.isBackedUp, loop?.hasWindowQueue != true { sample.pathLimit = .resolver }
             if lane.context.fetchRouter.proxies(of: nil)?.isExhausted == true { sample.pathLimit = .proxy }
         }
-        let limit = lane.admission.limit(lane.facts, sample, at: now) {
-            isLinkBusy ? .link : SiteMachine.limit(of: lane.frontier.hosts, lane.frontier.workingSet, at: now)
-        }
-        // A module's rate postpones requests as a retry does.
-        return limit == .backoff && lane.context.politeness.hasModuleRates ? .politeness : limit
+        return lane.admission.limit(lane.facts, sample, hosts: hosts, at: now)
     }
 
     private var windowLimit: Bottleneck? {

@@ -51,6 +51,18 @@ struct FailureHandler: Sendable {
         return await giveUp(attempt, failure, wasTried: wasTried, on: lane)
     }
 
+    /// Reports a host whose failure budget is used up, and ends the robots.txt fetches that waited for it.
+    func abandoned(_ host: AbandonedHost, at now: LoopInstant, on lane: isolated CrawlLane) {
+        for ticket in host.tickets { lane.robots.giveUp(ticket, reason: host.failure.message, on: lane) }
+        let retryAt = host.retryAt.map {
+            WallClockInstant(
+                milliseconds: WallClockInstant.now().milliseconds + Int64(now.milliseconds(to: $0)))
+        }
+        // A robots.txt has its own warning.
+        guard host.tickets.isEmpty || retryAt != nil else { return }
+        lane.statistics.warn(.hostAbandoned(host.name, retryAt: retryAt))
+    }
+
     /// Ends a page that gets no further attempt. If nothing was tried for it, it becomes a dead letter, so
     /// that it can be requeued.
     @inline(never)

@@ -79,14 +79,11 @@ struct PageFetcher: Sendable {
             lane.reachability.responded(
                 download, url, host: host, module: module, startedAt: attempt.startedAt, at: now, on: lane)
         }
-        let penaltyMs = lane.frontier.hosts[host].politeness.penaltyMs
         if download.origin == .cache {
             lane.frontier.spared(id)
         } else {
-            lane.frontier.fetchEnded(
-                id, sentAt: timing.requestLeft(before: now), HostReport(download, at: now))
+            end(attempt, sentAt: timing.requestLeft(before: now), HostReport(download, at: now), on: lane)
         }
-        notePenalty(host, before: penaltyMs, on: lane)
         lane.noteResponseTime(of: download, at: now)
         // Behind proxies all hosts would seem to be at one address.
         if context.fetchRouter.proxies(of: module) == nil {
@@ -100,8 +97,6 @@ struct PageFetcher: Sendable {
         }
         lane.statistics.hostTimings.record(host, fetchMs: fetchMs, at: now)
         lane.statistics.meter.fetched(timing)
-        lane.bottlenecks.pageArrived(
-            timing, bytes: download.wireBytes, delayMs: lane.frontier.hosts[host].politeness.distanceMs)
         let response = Response(
             download, pending: attempt.page, depth: attempt.entry.depth, fetchMs: fetchMs,
             fetchedAt: .now(), robotsPolicy: context.politeness.pageRobots[module])
@@ -148,11 +143,9 @@ struct PageFetcher: Sendable {
             return await lane.failures.hostFailed(attempt, failure, wasTried: true, on: lane)
         }
         let provisional = finding.provisional
-        let penaltyMs = lane.frontier.hosts[host].politeness.penaltyMs
         // The request may have left at any time, so the delay counts from now.
-        lane.frontier.fetchEnded(
-            id, sentAt: now, provisional?.concernsHost == false ? nil : HostReport(failure, at: now))
-        notePenalty(host, before: penaltyMs, on: lane)
+        let report = provisional?.concernsHost == false ? nil : HostReport(failure, at: now)
+        end(attempt, sentAt: now, report, on: lane)
         lane.pump()
         attempt.record = FetchRecord(failure, fetchMs: attempt.startedAt.milliseconds(to: now), at: .now())
         if let afterMs = provisional?.freeRetryMs(freeAttemptsUsed: attempt.entry.localRetries) {
@@ -173,12 +166,18 @@ struct PageFetcher: Sendable {
         }
     }
 
-    /// Records a host's adaptive delay if it has grown from `penaltyMs`, or has returned to zero.
-    private func notePenalty(_ host: Int, before penaltyMs: Int, on lane: isolated CrawlLane) {
-        let currentMs = lane.frontier.hosts[host].politeness.penaltyMs
-        guard currentMs > penaltyMs || currentMs == 0 && penaltyMs > 0 else { return }
-        let name = lane.frontier.hosts[host].name
-        lane.commitPath.updateHost(name, &lane.frontier) { $0.penaltyMs = currentMs }
+    /// Ends a fetch in the frontier. Other runs and later processes obey a pause that it causes.
+    private func end(
+        _ attempt: Attempt, sentAt: LoopInstant?, _ report: HostReport?, on lane: isolated CrawlLane
+    ) {
+        let host = attempt.entry.host
+        let before = lane.frontier.hosts[host].politeness.backoff.pauseMs
+        if let pauseMs = lane.frontier.fetchEnded(attempt.id, sentAt: sentAt, report), let now = report?.at {
+            lane.hold(attempt.url, forMs: pauseMs, from: now, for: .backoff)
+        }
+        let after = lane.frontier.hosts[host].politeness.backoff.pauseMs
+        guard after != before else { return }
+        lane.commitPath.updateHost(lane.frontier.hosts[host].name, &lane.frontier) { $0.pauseMs = after }
     }
 }
 

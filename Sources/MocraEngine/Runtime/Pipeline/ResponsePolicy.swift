@@ -28,14 +28,14 @@ struct ResponsePolicy: Sendable {
             status, redirectTarget: response.redirectTarget, retryAfterMs: retryAfterMs, progress,
             random: random, at: now)
         let answer = SiteResponse(status: status, retryAfterMs: retryAfterMs, startedAt: attempt.startedAt)
-        if 200..<300 ~= status, context.politeness.failureBudget?.abandonsHosts == true,
-            !lane.frontier.hosts[attempt.entry.host].isWorthWaiting
+        let wasProven = lane.frontier.hosts[attempt.entry.host].isProven
+        var step = lane.frontier.amend(verdict.step, of: id, after: answer, at: now)
+        if !wasProven, lane.frontier.hosts[attempt.entry.host].isProven,
+            context.politeness.failureBudget?.abandonsHosts == true
         {
             let row = StoredSite.row(served: attempt.url.host)
             attempt.changes.append { _, batch, _ in batch.put(.meta, row.key, row.value) }
         }
-        var (step, pauseMs) = lane.frontier.amend(verdict.step, of: id, after: answer, at: now)
-        if let pauseMs { lane.hold(attempt.url, forMs: pauseMs, from: now) }
         switch step {
         case .retryLocally:
             attempt.decision = step
@@ -55,7 +55,7 @@ struct ResponsePolicy: Sendable {
             // The host returns 403 for everything.
             attempt.gaps.add(
                 .hostBlocked(attempt.url, count: block.pageCount, isPersistent: lane.keepsDeadLetter(id)))
-            lane.hold(attempt.url, forMs: block.pauseMs, from: now)
+            lane.hold(attempt.url, forMs: block.pauseMs, from: now, for: .backoff)
             lane.deadLetter(block.committedPages)
             step = .status(isDeadLetter: true)
         }

@@ -141,7 +141,7 @@ final class LaneFetcher {
     /// Blocks the host.
     @inline(never)
     private func backOff(from url: WebURL, until: LoopInstant, on lane: isolated CrawlLane) -> FetchError {
-        lane.frontier.block(hostOf: url, until: until)
+        lane.frontier.block(hostOf: url, until: until, for: .backoff)
         return .hostBlocked
     }
 
@@ -191,8 +191,7 @@ final class LaneFetcher {
         let delayMs = delayMs(of: url, on: lane)
         let host = lane.frontier.hosts[lane.frontier.hostIndex(of: url)].politeness
         guard host.askedMs > max(host.delayMs, host.crawlDelayMs) else { return delayMs }
-        return min(
-            delayMs, max(context.politeness.sharedDelayMs ?? host.delayMs, host.crawlDelayMs, host.penaltyMs))
+        return min(delayMs, max(context.politeness.sharedDelayMs ?? host.delayMs, host.crawlDelayMs))
     }
 
     /// Fails the fetch as a cancellation, which costs no retry, if the node's lease has expired.

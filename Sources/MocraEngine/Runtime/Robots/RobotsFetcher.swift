@@ -18,8 +18,7 @@ struct RobotsFetcher: Sendable {
     func fetch(_ ticket: RobotsTicket, on lane: isolated CrawlLane) async {
         guard !lane.frontier.hosts.rules.order(for: ticket.url.host).isDropped else {
             lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isUnsent: true)
-            warn(of: .disallowAll, ticket, reason: "an operator has blocked this host", on: lane)
-            return perform(.disallowAll, ticket, Found(), on: lane)
+            return giveUp(ticket, reason: "an operator has blocked this host", on: lane)
         }
         let client = context.politeness.robotsCache
         let key = RobotsCache.Key(
@@ -31,6 +30,12 @@ struct RobotsFetcher: Sendable {
             lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isUnsent: true)
         case .hit(let response, let ageMs): reuse(response, ageMs: ageMs, ticket, on: lane)
         }
+    }
+
+    /// Ends a ticket without another request, as if its robots.txt were unreachable.
+    func giveUp(_ ticket: RobotsTicket, reason: String, on lane: isolated CrawlLane) {
+        warn(of: .disallowAll, ticket, reason: reason, on: lane)
+        perform(.disallowAll, ticket, Found(), on: lane)
     }
 
     @inline(never)
@@ -66,8 +71,8 @@ struct RobotsFetcher: Sendable {
                 lane.reachability.responded(
                     download, ticket.url, host: host, module: nil, startedAt: startedAt, at: .now(), on: lane)
             }
-            let hasOtherWork = await hasOtherWork(after: download.status, ticket, on: lane)
-            return received(download, ticket, startedAt: startedAt, hasOtherWork: hasOtherWork, on: lane)
+            let canWait = await canWait(after: download.status, ticket, on: lane)
+            return received(download, ticket, startedAt: startedAt, canWait: canWait, on: lane)
         } catch {
             await failed(error, ticket, startedAt: startedAt, on: lane)
             return nil
@@ -76,13 +81,12 @@ struct RobotsFetcher: Sendable {
 
     /// Whether the run can afford to wait for a failing robots.txt. A shard without other work asks the other
     /// shards, once the retry policy has no attempt left.
-    private func hasOtherWork(after status: Int, _ ticket: RobotsTicket, on lane: isolated CrawlLane) async
-        -> Bool
+    private func canWait(after status: Int, _ ticket: RobotsTicket, on lane: isolated CrawlLane) async -> Bool
     {
         guard status >= 500 || status == 429, let budget = lane.frontier.sites.failureBudget else {
             return false
         }
-        if budget.hasOtherWork(at: .now()) { return true }
+        if budget.applies || budget.hasOtherWork(at: .now()) { return true }
         guard let calls = context.shardCalls,
             ticket.retries >= max(1, context.plan.configuration.crawler.requestMaxRetries)
         else { return false }
@@ -91,7 +95,7 @@ struct RobotsFetcher: Sendable {
 
     @inline(never)
     private func received(
-        _ download: consuming Download, _ ticket: RobotsTicket, startedAt: LoopInstant, hasOtherWork: Bool,
+        _ download: consuming Download, _ ticket: RobotsTicket, startedAt: LoopInstant, canWait: Bool,
         on lane: isolated CrawlLane
     ) -> RobotsCache.Response? {
         lane.statistics.inFlight -= 1
@@ -106,21 +110,13 @@ struct RobotsFetcher: Sendable {
             lane.hold(ticket.url, forMs: waitMs, from: .now())
         }
         var step = nextStep(withCookies(ticket, of: download), answer, on: lane)
-        let host = lane.frontier.hostIndex(of: ticket.url)
-        let sites = lane.frontier.sites
-        if sites.isGroupRefusal(
-            SiteResponse(status: download.status, retryAfterMs: nil, startedAt: startedAt),
-            from: &lane.frontier.hosts[host], freeAttemptsUsed: ticket.localRetries, at: .now())
-        {
+        let response = SiteResponse(status: download.status, retryAfterMs: nil, startedAt: startedAt)
+        if lane.frontier.robotsResponded(response, to: ticket, at: .now()) {
             var free = ticket
             free.localRetries += 1
             step = .fetch(free, afterMs: 0, blocksHost: false)
-        } else if step == .disallowAll, hasOtherWork,
-            let afterMs = FailureBudget.robotsRetryMs(afterRetries: ticket.retries)
-        {
-            var next = ticket
-            next.retries += 1
-            step = .fetch(next, afterMs: afterMs, blocksHost: false)
+        } else if step == .disallowAll, canWait {
+            step = lane.frontier.furtherRobotsRetry(ticket, at: .now()) ?? step
         }
         var found = Found(freshMs: freshMs(download), isShared: download.origin == .network)
         if step == .readRules { found.rules = readRules(download) }
@@ -153,6 +149,10 @@ struct RobotsFetcher: Sendable {
         let page = isFirstRequest ? lane.frontier.firstPayload(ofHost: host, origin: ticket.url.origin) : nil
         let finding = await lane.reachability.examine(
             error, ticket.url, for: page, host: host, module: nil, startedAt: startedAt, on: lane)
+        // The failure budget does not count it, since the retries of an unreachable robots.txt end sooner.
+        if finding.provisional != nil {
+            lane.frontier.hosts[host].noteFailure(FetchFailure(error), startedAt: startedAt)
+        }
         lane.frontier.robotsFetchEnded(ticket, sentAt: failedAt)
         // The run is being aborted, and the origin's pages stay queued.
         if error.kind == .cancelled { return }
@@ -297,7 +297,7 @@ struct RobotsFetcher: Sendable {
         case .fetch(let next, let afterMs, let blocksHost):
             let now = LoopInstant.now()
             if next.url == ticket.url { lane.statistics.counters.retries += 1 }
-            if blocksHost { lane.hold(ticket.url, forMs: afterMs, from: now) }
+            if blocksHost { lane.hold(ticket.url, forMs: afterMs, from: now, for: .backoff) }
             let message = LaneMessage.ticket(next, notBefore: now.advanced(byMs: afterMs))
             return lane.send(message, to: lane.owner(of: next.url))
         }

@@ -54,7 +54,6 @@ final class RunContext: Sendable {
     let storeStalls: StoreStalls = StoreStalls()
     /// Orders the requests that have no priority of their own. A feature sets it before the lanes exist.
     let defaultPriority: CallbackSlot<@Sendable (PendingRequest) -> Int> = CallbackSlot()
-    let linkUse: LinkUseRecord = LinkUseRecord()
     /// Whether the run stays open until every approval is decided.
     let waitsForDecisions: Bool
     let lifeCycle: any RunLifeCycle

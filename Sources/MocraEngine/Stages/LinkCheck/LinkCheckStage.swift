@@ -24,7 +24,7 @@ final class LinkCheckStage: Feature, ResponseStage {
         let isOwnSite = context.isInScope(attempt.url, module: attempt.module, isSeed: true)
         if response.status >= 500, BotChallenge.isShown(by: response) {
             attempt.decision = .status(isDeadLetter: false)
-            // Each 503 lengthens the host's delay, so its other URLs would hold up the report.
+            // Each 503 pauses the host for longer, so its other URLs would hold up the report.
             if response.status == 503, !isOwnSite {
                 attempt.host.abandon(
                     FetchFailure(

@@ -251,7 +251,7 @@ struct ObservationRoutes: RouteGroup {
                 items: run.progress.counters.items, queued: run.progress.ledger.queued,
                 inFlight: run.progress.inFlight, pagesPerSecond: run.pagesPerSecond, forecast: run.forecast,
                 trouble: run.progress.trouble, waitsFor: run.waitsFor,
-                limitedBy: run.progress.bottleneck?.rawValue, limitAdvice: run.progress.bottleneck?.advice,
+                limitedBy: run.progress.bottleneck?.key, limitAdvice: run.progress.bottleneck?.advice,
                 ledger: RunFigures(run.progress).ledger,
                 changes: run.progress.changes)
         }
