@@ -205,6 +205,10 @@ enum ClusterKeys {
             "Number of shards that spread a run over all nodes. Requires Kafka or NATS, and cannot be changed"
                 + " later. With 0, each run executes on one node."),
         ConfigurationKey(
+            "raft.follow_size", .optionalNumber(\.raft.followBytes, 0...(1 << 50), .bytes),
+            "Once a shard's journal has this size, its next owner keeps a copy, so that a takeover is quick."
+                + " With -, no node does."),
+        ConfigurationKey(
             "raft.max_command_version", .optionalNumber(\.raft.maxCommandVersion, 1...255, .count),
             "Stops the cluster from rising above this command version, so that an upgrade can be rolled back."
         ),

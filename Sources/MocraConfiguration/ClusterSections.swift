@@ -28,6 +28,8 @@ public struct RaftConfiguration: Sendable, Equatable {
     public var graceMs = 30_000
     /// The number of shards that spread a run over all nodes. With 0, each run executes on one node.
     public var shards: Int = 0
+    /// The size of a shard's journal from which its next owner follows it. Nil turns that off.
+    package var followBytes: Int? = 128 << 20
     /// Stops the cluster from rising above this command version. Nil allows this build's newest.
     public var maxCommandVersion: Int?
 

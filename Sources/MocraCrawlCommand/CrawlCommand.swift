@@ -124,6 +124,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             throw ExitError(ExitError.wrongUse, noSeeds)
         }
         try check(plan)
+        if !goesOn, state != nil, plan.hasHistory != true { try plan.chooseRowIDs() }
         let added = try state?.adoptAddedSeeds(into: &plan, isResumed: goesOn, isFresh: storage.fresh)
         let engine: Engine
         // The last process may have died after it recorded a list, but before its store knew of it.

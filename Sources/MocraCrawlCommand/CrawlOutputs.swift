@@ -134,6 +134,17 @@ package struct CrawlOutputs {
         plan.rotates ? outputs.filter(\.sink.isLocal).map(\.path) : localArchives
     }
 
+    /// The warning for a move to a cluster, whose parts would have one column more than the earlier ones.
+    var columnWarning: String? {
+        let tables = outputs.filter { $0.sink.uploads && ["csv", "parquet"].contains($0.sink.format) }
+        guard let table = tables.first(where: { plan.hasRowIDs != true || !$0.sink.takesRowIDs }) else {
+            return nil
+        }
+        return
+            "warning: in a cluster, the parts of \(RemoteFiles.place(of: table.path)) gain the column _mocra_id:"
+            + " read them by column name, as with DuckDB's union_by_name"
+    }
+
     var hasItems: Bool { outputs.contains { $0.sink.format != "warc" } }
 
     /// The outputs as a node opens them. Those with a URL are named by their position.
@@ -148,6 +159,8 @@ package struct CrawlOutputs {
         job.columns = columnNames
         job.hasChosenColumns = fields != nil
         job.fieldTypes = fieldTypes
+        job.columnWarning = columnWarning
+        job.hasRowIDs = plan.hasRowIDs == true
         return job
     }
 
@@ -232,6 +245,8 @@ package struct CrawlOutputs {
             var context = SinkContext(directory: directory, isResuming: appending.contains(path))
             (context.index, context.columns, context.capacity) = (index, columns, capacity)
             (context.fieldTypes, context.incarnation) = (fieldTypes, incarnation)
+            context.addsIDs = plan.hasRowIDs == true && fields == nil && configured.takesRowIDs
+            if context.addsIDs { context.columns = CSVColumns(declared: [columnNames + ["_mocra_id"]]) }
             context.uploadTargets = outputs.compactMap(\.sink.uploadTarget)
             context.allowsPrivate = plan.allowPrivate
             context.onWarning = { Terminal.printError("mocra: \($0)") }
@@ -277,4 +292,13 @@ extension ComponentRegistry {
         }
         return registry
     }()
+}
+
+extension CrawlPlan {
+    /// Call it for a new crawl. Only one that could move to a cluster, with the default columns, gets ids.
+    mutating func chooseRowIDs(in place: JobPlace? = nil) throws {
+        guard module == nil, fields == nil else { return }
+        let outputs = try CrawlOutputs(try place?.resolving(self) ?? self, in: place).outputs
+        hasRowIDs.isOn = outputs.contains { $0.sink.takesRowIDs && !$0.path.hasPrefix(JobPlace.sinkPrefix) }
+    }
 }

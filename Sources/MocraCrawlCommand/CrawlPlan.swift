@@ -74,6 +74,8 @@ package struct CrawlPlan: Codable, Equatable {
     var upsert: Bool?
     /// Whether the flags or a module have made the crawl keep a history.
     var hasHistory: Bool?
+    /// Whether its Parquet parts in a bucket have `_mocra_id`, as a cluster's do. Earlier crawls lack it.
+    var hasRowIDs: Bool?
     /// Whether `seedFiles` has all inputs of a list. `starts` then only names the crawl.
     var isList: Bool?
     var saveMaxSize: String?

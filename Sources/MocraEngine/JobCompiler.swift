@@ -2,10 +2,17 @@
 package struct StoredJob: Codable, Sendable, Equatable {
     /// The job's options, in the compiler's own form. Its headers and cookies are secrets.
     package var plan: String
-    /// The files that it needs in `JobPlace.lists`. They never change.
+    /// The files that it needs in `JobPlace.lists`. Their contents never change.
     package var files: [String]
     /// The domains of its first seeds, by which a cluster places the run.
     package var domains: [String]
+    /// How often it has got more seeds.
+    package var seedRevision: Int?
+
+    /// The file with the rows that its run begins with, if any.
+    package var movedCrawl: String? {
+        [MovedCrawl.runFileName, MovedCrawl.fileName].first(where: files.contains)
+    }
 
     package init(plan: String, files: [String], domains: [String]) {
         self.plan = plan
@@ -27,6 +34,10 @@ package struct JobPlace: Sendable {
     package var sinks: [(name: String, sink: ConfiguredSink)] = []
     /// `jobs.prefixes`, with the account's name filled in.
     package var prefixes: [String] = []
+    /// Whether the run may go to a member of version 0.5.0, which ignores the options that it does not know.
+    package var hasOlderMembers: Bool = false
+    /// Whether a changed job keeps its time limit. Like a command, a run that resumes has only a new one.
+    package var keepsTimeLimit: Bool = false
 
     package init(configuration: EngineConfiguration, lists: String, uploads: String, state: String?) {
         self.configuration = configuration
@@ -43,6 +54,10 @@ package struct JobOutputs: Sendable {
     /// Whether the job has chosen `columns`, so that other fields are left out.
     package var hasChosenColumns: Bool = false
     package var fieldTypes: [DeclaredFieldType] = []
+    /// Whether the sinks with `takesRowIDs` get `_mocra_id` on any node.
+    package var hasRowIDs: Bool = false
+    /// What a move to a cluster does to the columns of the outputs, if anything.
+    package var columnWarning: String?
 
     package init(sinks: [(name: String, sink: ConfiguredSink)]) { self.sinks = sinks }
 }
@@ -66,6 +81,12 @@ package protocol JobCompiler: Sendable {
 
     /// The place's settings with those of the job that it allows, and the time limit of each start.
     func settings(of job: StoredJob, in place: JobPlace) -> (EngineConfiguration, maxTimeMs: Int?)
+
+    /// The job file, without the values of its headers and cookies.
+    func redactedFile(of job: StoredJob) throws -> String
+
+    /// Why the job cannot run on shards. Nil if it can.
+    func shardRefusal(of job: StoredJob) throws -> String?
 
     func outputs(of job: StoredJob, in place: JobPlace) throws -> JobOutputs
 

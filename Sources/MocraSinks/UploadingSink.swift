@@ -45,6 +45,18 @@ package protocol ItemUploadingSink: UploadingSink {
     /// The part that has the last committed item, or 0.
     func lastPart() async -> Int
 
+    /// Keeps the open part open until `releaseOpenPart`, so that a delivery is in that part alone. Its id is
+    /// unique in the run, and has no slash.
+    func holdOpenPart() async throws(SinkError) -> (number: Int, id: String)
+
+    func releaseOpenPart() async
+
+    /// Whether the bucket has a part of any node.
+    func isUploaded(_ id: String) async throws(SinkError) -> Bool
+
+    /// Fails the sink, so that none of its waiting parts is uploaded.
+    func discardParts()
+
     /// Finishes the open part now, whatever its size and age.
     func flush() async
 
@@ -57,18 +69,35 @@ package final class UploadReceipts: Sendable {
     /// The parts that have items of the shard, in order. It ends after `finish`.
     package let parts: AsyncStream<Int>
     private let continuation: AsyncStream<Int>.Continuation
-    private let sink: any ItemUploadingSink
+    package let sink: any ItemUploadingSink
     /// By part, the shard's last outbox row in it.
     private let sequences = Mutex<[Int: UInt64]>([:])
+    /// The parts that may have items of the shard, and are not known to be uploaded.
+    private let pending: Mutex<Set<Int>> = Mutex([])
 
     init(_ sink: any ItemUploadingSink) {
         self.sink = sink
         (parts, continuation) = AsyncStream.makeStream()
     }
 
-    /// Notes that the sink has committed the rows up to `sequence`.
-    package func add(_ sequence: UInt64) async {
-        let part = await sink.lastPart()
+    /// As `ItemUploadingSink.holdOpenPart`.
+    package func holdOpenPart() async throws(SinkError) -> (number: Int, id: String) {
+        let part = try await sink.holdOpenPart()
+        pending.withLock { _ = $0.insert(part.number) }
+        return part
+    }
+
+    /// Call it when the shard's engine has ended. If parts with its items still wait, it discards the sink's
+    /// parts and returns true, because the next engine delivers those items again.
+    package func discardPendingParts() -> Bool {
+        guard pending.withLock({ !$0.isEmpty }) else { return false }
+        sink.discardParts()
+        return true
+    }
+
+    /// Notes that the sink has committed the rows up to `sequence`. `held` is nil if they had no items.
+    package func add(_ sequence: UInt64, in held: Int?) async {
+        let part = if let held { held } else { await sink.lastPart() }
         if sequences.withLock({ $0.updateValue(sequence, forKey: part) }) == nil { continuation.yield(part) }
     }
 
@@ -82,6 +111,7 @@ package final class UploadReceipts: Sendable {
     /// Waits for the upload of one of `parts`, and returns the last row that is delivered with it.
     package func sequence(deliveredWith part: Int) async throws(SinkError) -> UInt64 {
         try await sink.waitForUpload(of: part)
+        pending.withLock { _ = $0.remove(part) }
         guard let sequence = sequences.withLock({ $0.removeValue(forKey: part) }) else {
             preconditionFailure("a part is awaited once for each time that it is announced")
         }

@@ -11,7 +11,7 @@ package final class RunRecordWriter: Sendable {
 
     private enum Change: Sendable {
         case write(id: String, Encode, publishes: Bool)
-        case remove(id: String)
+        case remove(id: String, keepsFiles: Bool)
         case none
     }
 
@@ -118,8 +118,10 @@ package final class RunRecordWriter: Sendable {
     }
 
     /// Removes a run's directory, record and rows. The run must not be open for writing.
-    package func remove(_ id: String, then: @escaping StoreWriter.Then) {
-        add(Request(change: .remove(id: id), then: then))
+    ///
+    /// - Parameter keepsFiles: Leaves the directory with the run's output files.
+    package func remove(_ id: String, keepsFiles: Bool = false, then: @escaping StoreWriter.Then) {
+        add(Request(change: .remove(id: id, keepsFiles: keepsFiles), then: then))
     }
 
     /// Returns once all earlier changes have succeeded or failed.
@@ -144,7 +146,7 @@ package final class RunRecordWriter: Sendable {
         }.map(prepare)
         // Sync `runs` before the commit. Otherwise a power cut could lose a recorded run's directory, or
         // bring back that of a removed run.
-        if group.contains(where: \.needsSync), let error = syncRuns() {
+        if group.contains(where: \.needsSync), let error = sync(dataDirectory + "/runs") {
             for index in group.indices where group[index].needsSync { group[index].error = error }
         }
         for prepared in group {
@@ -152,7 +154,7 @@ package final class RunRecordWriter: Sendable {
                 if let error = prepared.error { throw error }
                 switch prepared.request.change {
                 case .write(let id, _, _): batch.put(.meta, SharedStore.recordKey(id), prepared.record)
-                case .remove(let id):
+                case .remove(let id, _):
                     try store.deleteRows(of: id, &batch)
                     batch.delete(.meta, SharedStore.recordKey(id))
                 case .none: break
@@ -170,9 +172,13 @@ package final class RunRecordWriter: Sendable {
             case .write(let id, let encode, _):
                 prepared.record = try encode()
                 prepared.needsSync = try RunDirectory(of: id, in: dataDirectory).make()
-            case .remove(let id):
+            case .remove(let id, let keepsFiles):
                 prepared.prefix = try store.prefix(of: id)
-                try moveToTrash(RunDirectory(of: id, in: dataDirectory))
+                let run = RunDirectory(of: id, in: dataDirectory)
+                for path in keepsFiles ? [run.recordPath, run.storePath] : [run.path] {
+                    try moveToTrash(path)
+                }
+                if keepsFiles, unsafe access(run.path, F_OK) == 0, let error = sync(run.path) { throw error }
                 prepared.needsSync = true
             case .none: break
             }
@@ -198,20 +204,19 @@ package final class RunRecordWriter: Sendable {
         prepared.request.then(error)
     }
 
-    /// Renames the run's directory, and deletes it in the background. Deleting large files takes long, and
+    /// Renames a file or a directory, and deletes it in the background. Deleting large files takes long, and
     /// would delay every other record on this thread.
-    private func moveToTrash(_ run: RunDirectory) throws(StoreError) {
+    private func moveToTrash(_ path: String) throws(StoreError) {
         let target = "\(trash)/\(UUID())"
         _ = try RunDirectory(trash).make()
-        guard unsafe rename(run.path, target) == 0 || errno == ENOENT else {
-            throw StoreError(errno: errno, path: run.path, what: "cannot be removed")
+        guard unsafe rename(path, target) == 0 || errno == ENOENT else {
+            throw StoreError(errno: errno, path: path, what: "cannot be removed")
         }
         // The next start deletes whatever is left.
         Task.detached { try? FileManager.default.removeItem(atPath: target) }
     }
 
-    private func syncRuns() -> StoreError? {
-        let path = dataDirectory + "/runs"
+    private func sync(_ path: String) -> StoreError? {
         do throws(FileDescriptor.Failure) {
             try DurableFile.syncDirectory(path)
             return nil

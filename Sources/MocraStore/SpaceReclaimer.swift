@@ -1,12 +1,12 @@
 import Synchronization
 
-/// Frees the disk space of runs that were deleted from a shared store.
+/// Frees the disk space of runs that were deleted from a shared store or a shard cache.
 ///
 /// A deletion only writes tombstones. RocksDB applies them when later writes cause a compaction, and a node
 /// that has paused for lack of space writes nothing.
 ///
 /// Isolation: any thread. Compactions run on its own thread.
-final class SpaceReclaimer: Sendable {
+package final class SpaceReclaimer: Sendable {
     /// A compaction also rewrites the neighbouring rows, so smaller ranges wait until they have grown.
     private static let bytesMin: Int = 4 << 20
 
@@ -15,23 +15,25 @@ final class SpaceReclaimer: Sendable {
     /// The numbers of deleted runs whose rows may still be in files. Nil after `stop`.
     private let deleted = Mutex<RangeSet<UInt64>?>(RangeSet())
 
-    init(_ database: RocksDBStore) { self.database = database }
+    package init(_ database: RocksDBStore) { self.database = database }
 
     deinit { thread.stop() }
 
     /// Call it once the deletion of a run's rows is committed.
-    func reclaim(_ prefix: KeyPrefix) {
-        let number = prefix.number
+    package func reclaim(_ prefix: KeyPrefix) { reclaim(prefix.number..<prefix.number + 1) }
+
+    /// As for one prefix, for all those with these numbers.
+    package func reclaim(_ numbers: Range<UInt64>) {
         deleted.withLock { deleted in
             guard deleted != nil else { return }
-            deleted?.insert(contentsOf: number..<number + 1)
+            deleted?.insert(contentsOf: numbers)
             // A failed compaction is ignored: the space is then only freed later.
-            thread.post { try? self.compactRange(around: number) }
+            thread.post { try? self.compactRange(around: numbers.lowerBound) }
         }
     }
 
     /// Aborts a compaction in progress. Call it before the database closes.
-    func stop() async {
+    package func stop() async {
         guard deleted.withLock({ $0.take() != nil }) else { return }
         // A closed database has no compaction to abort.
         try? database.cancelCompactions()

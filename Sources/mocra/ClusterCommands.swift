@@ -166,8 +166,9 @@ struct ClusterCommand: ParsableCommand {
                 return "a learner is still catching up"
             }
             // A node that has just restarted may report stale members from its log, so check its health too.
-            let raft = NodeAnswer(bytes: try await node.answer("/health").bytes)["components"]["raft"]
-            if raft["status"].text == "down" { return raft["error"].text }
+            let parts = NodeAnswer(bytes: try await node.answer("/health").bytes)["components"]
+            if parts["raft"]["status"].text == "down" { return parts["raft"]["error"].text }
+            if let problem = parts["job_lists"]["error"].text { return problem }
             return status["shards"].count > 0 ? try await shardProblem() : nil
         }
 

@@ -1,4 +1,4 @@
-// `mocra status`, `modules`, `runs`, `dispatch`, `pause`, `resume` and `top`, which call a node's API.
+// `mocra status`, `modules`, `dispatch`, `pause`, `resume` and `top`, which call a node's API.
 import ArgumentParser
 internal import Foundation
 internal import Glibc
@@ -53,85 +53,6 @@ struct ModulesCommand: AsyncParsableCommand {
             if module["paused"].number != 0 { line += "  paused" }
             print(line)
         }
-    }
-}
-
-struct RunsCommand: AsyncParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "runs", abstract: "List a node's runs, or show, cancel or resume one.",
-        discussion: """
-            Example: mocra runs --state running
-            Example: mocra runs 0198c2f1-7e4a-7b3c-9d21-4f6e8a0b1c2d
-            """)
-
-    @OptionGroup var node: NodeOptions
-    @Argument(help: "Run ID. If omitted, list runs, newest first.")
-    var id: String?
-    @Option(help: ArgumentHelp("Filter by state, such as running or failed.", valueName: "state"))
-    var state: String?
-    @Option(help: ArgumentHelp("Maximum number of runs to list.", valueName: "count"))
-    var limit = 20
-    @Flag(help: "Cancel the run permanently.")
-    var cancel = false
-    @Flag(help: "With --cancel, end a stream's run at once, without results for its tasks.")
-    var force: Bool = false
-    @Flag(help: "Continue a run that has ended, such as one whose limit has been raised.")
-    var resume: Bool = false
-
-    func run() async throws {
-        guard !cancel || !resume else {
-            throw ExitError(ExitError.wrongUse, "give either --cancel or --resume")
-        }
-        guard let id else {
-            guard !cancel, !resume else {
-                throw ExitError(ExitError.wrongUse, "--\(cancel ? "cancel" : "resume") requires a run ID")
-            }
-            let answer = try await node.ask("/runs?limit=\(limit)" + (state.map { "&state=\($0)" } ?? ""))
-            if node.json { return answer.printRaw() }
-            for run in answer["runs"].list { print(Self.line(run)) }
-            return
-        }
-        if cancel {
-            _ = try await node.ask("/runs/\(id)/cancel" + (force ? "?force=true" : ""), method: "POST")
-            return Terminal.printError("mocra: run \(id) cancelled")
-        }
-        if resume {
-            _ = try await node.ask("/runs/\(id)/resume", method: "POST")
-            return Terminal.printError("mocra: run \(id) resumed")
-        }
-        let run = try await node.ask("/runs/\(id)")
-        if node.json { return run.printRaw() }
-        print(Self.line(run))
-        let ledger = run["figures"]["ledger"]
-        let columns = ["discovered", "done", "queued", "leased", "filtered", "dead"]
-        print("  URLs     " + columns.map { "\($0) \(ledger[$0].count)" }.joined(separator: ", "))
-        for notice in run["figures"]["notices"].texts { print("  note     \(notice)") }
-        for fields in run["figures"]["warnings"].list {
-            func text(_ name: String) -> String { fields[name].text ?? "" }
-            let warning = CrawlWarning(
-                code: text("code"), subject: text("subject"), count: fields["count"].count,
-                example: text("example"), cause: text("cause"), remedy: text("remedy"))
-            print("  warning  \(warning)")
-        }
-    }
-
-    private static func line(_ run: NodeAnswer) -> String {
-        let figures = run["figures"]
-        var line = "\(run["id"].text ?? "")  \(run["state"].text ?? "")"
-        if let paused = run["paused"].text { line += " (paused: \(paused))" }
-        line +=
-            "  \(run["modules"].texts.joined(separator: "+"))  \(figures["pages"].count) pages,"
-            + " \(figures["items"].count) items"
-        if let node = run["node"].text { line += " on \(node)" }
-        let letters = run["dead_letters"].count
-        if letters > 0 { line += ", \(letters) dead letter\(letters == 1 ? "" : "s")" }
-        let warnings = figures["warnings"].list.count
-        if warnings > 0 { line += ", \(warnings) warning\(warnings == 1 ? "" : "s")" }
-        let texts = [
-            run["waits_for"].text.map { "waiting: " + $0 }, run["forecast"].text, run["reason"].text,
-        ]
-        if let text = texts.compactMap(\.self).first { line += "  \(text)" }
-        return line
     }
 }
 
@@ -259,8 +180,10 @@ struct TopCommand: AsyncParsableCommand {
                 ("\(run["items"].count)", 10), ("\(run["queued"].count)", 10),
                 ("\(run["in_flight"].count)", 8),
             ].map { String(repeating: " ", count: max(0, $1 - $0.count)) + $0 }.joined()
-            let text = run["waits_for"].text ?? run["trouble"].text ?? run["forecast"].text ?? ""
-            lines.append("\(numbers)  \(run["modules"].text ?? "")  \(text)")
+            let text = run["waits_for"].text ?? run["trouble"].text ?? run["forecast"].text
+            let name = HumanText.printable(run["name"].text ?? run["modules"].text ?? "")
+            lines.append(
+                "\(numbers)  \(name)  \(text ?? run["limited_by"].text.map { "limited by \($0)" } ?? "")")
         }
         for host in view["slowest_hosts"].list.prefix(5) {
             lines.append("  \(host["mean_ms"].count) ms  \(host["host"].text ?? "")")

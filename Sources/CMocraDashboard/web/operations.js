@@ -12,7 +12,7 @@ import { gapsOf, refreshRun, runLink, stateCell, warningCells } from './run.js';
  * @typedef {Record<string, number>} Counts
  * @typedef {{id: string, modules: string, pages: number, pages_per_second: number, items: number,
  *   account: string, changes?: Counts, queued: number, ledger: Counts,
- *   waits_for?: string, trouble?: string, forecast?: string, limit_advice?: string}} ActiveRun
+ *   waits_for?: string, trouble?: string, forecast?: string, limit_advice?: string, name?: string}} ActiveRun
  * @typedef {{name: string, paused: string[], runs: ActiveRun[], errors: Counts, skipped: Counts,
  *   accounts?: string[],
  *   queues: {name: string, unit: string, depth: number, watermark?: number}[],
@@ -76,18 +76,18 @@ export function renderEngine(engine) {
   setText(byId('pause'), isPaused ? 'Resume node' : 'Pause node');
   byId('pause').onclick = action(() => post(`/control/${isPaused ? 'resume' : 'pause'}`, { scope: 'node' }));
   renderTable('runs', engine.runs.map(run => [run.id, [
-    runLink(run.id, run.modules), accountCell(run.account), run.pages, run.pages_per_second, run.items,
+    runLink(run.id, run.name || run.modules), accountCell(run.account), run.pages, run.pages_per_second, run.items,
     formatChanges(run.changes), run.queued,
     wide(run.waits_for
       || [run.trouble || run.forecast || 'running', run.limit_advice].filter(Boolean).join('; ')),
     button('Cancel', () =>
       confirm('Cancel this run? It cannot be resumed.') && post(`/runs/${run.id}/cancel`)),
   ]]));
-  renderTable('ledger', engine.runs.map(({ id, modules, ledger }) => {
+  renderTable('ledger', engine.runs.map(({ id, modules, name, ledger }) => {
     const parts = [ledger.done, ledger.queued, ledger.leased, ledger.filtered, ledger.dead];
     const rest = parts.reduce((left, part) => left - part, ledger.discovered);
     const balance = rest ? { text: `off by ${rest}`, style: 'bad' } : { text: 'balanced', style: 'good' };
-    return [id, [runLink(id, modules), ledger.discovered, ...parts, balance]];
+    return [id, [runLink(id, name || modules), ledger.discovered, ...parts, balance]];
   }));
   renderTable('queues', engine.queues.map(({ name, unit, depth, watermark }) => {
     const used = numeric(watermark ? `${Math.round(depth * 100 / watermark)}%` : '–');
@@ -151,7 +151,7 @@ async function refreshDeadLetters() {
 }
 
 /** @type {(run: Run) => import('./dom.js').Cell} */
-const linkTo = run => runLink(run.id, run.modules.join('+'), run.node);
+const linkTo = run => runLink(run.id, run.name || run.modules.join('+'), run.node);
 
 /** @type {(run: Run) => Row[]} */
 const warningRows = run => gapsOf(run.figures).map(warning =>

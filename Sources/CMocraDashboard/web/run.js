@@ -13,7 +13,7 @@ import { formatCompact, formatDateTime, formatDuration, formatNumber } from './f
  *   cause: string, remedy: string}} Warning
  * @typedef {{at: string, url: string, end: string, attempt: number, status?: number, error: string,
  *   message?: string}} Fetch
- * @typedef {{id: string, modules: string[], account: string, platform: string, state: string,
+ * @typedef {{id: string, modules: string[], name?: string, account: string, platform: string, state: string,
  *   created_at: string, ended_at?: string, paused?: string, reason?: string, waits_for?: string,
  *   forecast?: string, node?: string, dead_letters: number,
  *   figures: {duration_ms: number, pages: number, items: number, retries: number, bytes: number,
@@ -72,7 +72,7 @@ function renderRun(run) {
   const { backlog, changes, warnings = [] } = figures;
   const state = stateCell(run);
   const notes = [run.reason, run.waits_for, run.forecast, ...figures.notices].filter(Boolean);
-  setText(byId('run-title'), `Run of ${run.modules.join('+')}`);
+  setText(byId('run-title'), `Run of ${run.name || run.modules.join('+')}`);
   setText(byId('run-state'), state.text);
   byId('run-state').className = state.style || '';
   setText(byId('run-notes'), notes.join('\n'));

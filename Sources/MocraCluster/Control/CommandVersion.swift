@@ -43,6 +43,8 @@ package enum CommandVersion {
     package static let outputPages: UInt8 = 6
     /// Introduced waiting links, small hosts and indexed logs, for runs that are submitted from then on.
     private static let linkBatches: UInt8 = 7
+    /// Introduced stopping and changing a run, moving it to the shards, and the heirs of shards.
+    package static let steering: UInt8 = 7
     /// The newest version that this build understands.
     package static let supported: UInt8 = 7
 
@@ -62,6 +64,7 @@ extension ControlCommand {
     package var version: UInt8 {
         switch self {
         case .shards(.override(let host, _?)) where host.hasPrefix("*."): CommandVersion.domains
+        case .stop, .change, .shards(.setHeir): CommandVersion.steering
         case .cancelTasks: CommandVersion.scheduledTasks
         case .resume: CommandVersion.resumes
         case .renew, .expire, .forget, .submit, .adopt, .claim, .report, .cancel, .setPaused,

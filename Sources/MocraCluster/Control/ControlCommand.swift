@@ -41,6 +41,10 @@ package enum ControlCommand: Codable, Sendable, Equatable {
     case cancelTasks(run: String)
     /// Queues a sharded run with a new record, if it has not been active since `epoch`.
     case resume(run: String, epoch: FencingToken?, record: String)
+    /// Asks a run's owner to stop it. A run without an owner ends at once, if there is a `record`.
+    case stop(run: String, from: ControlRun.Revision, record: String?)
+    /// Replaces the record of a run that is sharded, has no owner, or moves to the shards.
+    case change(run: String, from: ControlRun.Revision, record: String, effect: ControlRun.Effect)
 }
 
 /// What a command did.

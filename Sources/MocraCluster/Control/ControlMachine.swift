@@ -104,9 +104,17 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         case .setBusyRuns(let member, let ids):
             nodes[member]?.busyRuns = ids
         case .reopen(let id):
-            return runs[id].map { reopen($0) } ?? .unknownRun
+            return runs[id].map { put($0.isSharded == true ? $0.reopened : nil) } ?? .unknownRun
         case .resume(let id, let epoch, let record):
-            return resume(id, endedIn: epoch, record: record)
+            guard let run = runs[id] else { return .unknownRun }
+            let isCurrent = !run.isUnfinished && run.epoch == epoch && run.isSharded == true
+            return put(isCurrent ? run.changed(record, .resumes, version: commandVersion) : nil)
+        case .stop(let id, let revision, let record):
+            guard let run = runs[id] else { return .unknownRun }
+            return put(run.revision == revision ? run.stopped(record: record, atMs: nowMs) : nil)
+        case .change(let id, let revision, let record, let effect):
+            guard let run = runs[id] else { return .unknownRun }
+            return put(run.revision == revision ? run.changed(record, effect, version: commandVersion) : nil)
         case .removedLetters(let id, let count):
             guard var run = runs[id], run.phase != .active else { return .stale }
             run.removedLetters = (run.removedLetters ?? 0) + count
@@ -305,6 +313,8 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         run.epoch = nextEpoch()
         if run.phase == .active { run.phase = .queued }
         if run.phase == .ended { run.endedAtMs = nowMs }
+        // An older member does not decode this field.
+        if commandVersion < CommandVersion.steering { run.isKept = nil }
         runs.put(run)
     }
 
@@ -326,31 +336,18 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         (run.removedLetters, run.summary) = (nil, nil)
         if report.phase == .ended { run.cancellation = nil }
         if run.cancellation != nil, run.phase != .active { run.phase = .ended }
+        if !run.isUnfinished { run.isStopping = nil }
+        run.isKept = run.phase == .ended && commandVersion >= CommandVersion.steering ? report.isKept : nil
         run.endedAtMs = run.phase == .ended ? run.endedAtMs ?? nowMs : nil
         runs.put(run)
         return .done
     }
 
-    private mutating func reopen(_ known: ControlRun) -> ControlResult {
-        var run = known
-        guard run.isSharded == true, run.cancellation == nil, run.isCancelling != true else { return .stale }
-        run.phase = .queued
-        run.owner = nil
-        run.epoch = nil
-        run.endedAtMs = nil
-        run.isReopened = true
+    /// Nil stands for a run that cannot take the command.
+    private mutating func put(_ run: ControlRun?) -> ControlResult {
+        guard let run else { return .stale }
         runs.put(run)
         return .done
-    }
-
-    private mutating func resume(_ id: String, endedIn epoch: FencingToken?, record: String) -> ControlResult
-    {
-        guard var run = runs[id] else { return .unknownRun }
-        guard !run.isUnfinished, run.epoch == epoch else { return .stale }
-        run.record = record
-        run.removedLetters = nil
-        run.resumes = (run.resumes ?? 0) + 1
-        return reopen(run)
     }
 
     private mutating func prolongAffinity(of run: ControlRun) {

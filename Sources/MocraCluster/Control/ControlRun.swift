@@ -57,7 +57,7 @@ package struct ControlRun: Codable, Sendable, Equatable {
     package var hasStarted = false
     /// True from the time a sharded run is reopened until its next report, so the record is outdated.
     package var isReopened: Bool?
-    /// How often an operator has resumed a sharded run. A node that missed its end sees the change.
+    /// How often an operator has resumed or changed a sharded run. A node that missed its end sees that.
     package var resumes: Int?
     /// Dead letters deleted from its shards since its last report, which the record still counts.
     package var removedLetters: Int?
@@ -65,8 +65,27 @@ package struct ControlRun: Codable, Sendable, Equatable {
     package var waitsFor: String?
     /// A cancellation that the owner's record does not show yet.
     package var cancellation: Cancellation?
+    /// True from an operator's request to stop the run until it has ended.
+    package var isStopping: Bool?
+    /// True if an operator has stopped it. Retention then leaves it alone.
+    package var isKept: Bool?
     /// When the run ended, in cluster time.
     package var endedAtMs: Int64?
+
+    /// What a command assumes about a run. It differs once the run has started, ended or been changed.
+    package struct Revision: Codable, Sendable, Equatable {
+        let phase: Phase
+        let epoch: FencingToken?
+        let resumes: Int?
+    }
+
+    /// What a change does, besides replacing the record.
+    package enum Effect: String, Codable, Sendable {
+        /// A run that has ended stays so, and any other starts again.
+        case keepsPhase
+        case resumes
+        case movesToShards
+    }
 
     package struct Cancellation: Codable, Sendable, Equatable {
         /// Wall-clock time, in RFC 3339.
@@ -85,6 +104,7 @@ package struct ControlRun: Codable, Sendable, Equatable {
         package var hasStarted: Bool
         package var waitsFor: String?
         package var record: String
+        package var isKept: Bool?
 
         package init(phase: Phase, hasStarted: Bool, waitsFor: String?, record: String) {
             self.phase = phase
@@ -102,8 +122,12 @@ package struct ControlRun: Codable, Sendable, Equatable {
 
     /// The last report that was accepted.
     package var report: Report {
-        Report(phase: phase, hasStarted: hasStarted, waitsFor: waitsFor, record: record)
+        var report = Report(phase: phase, hasStarted: hasStarted, waitsFor: waitsFor, record: record)
+        report.isKept = isKept
+        return report
     }
+
+    package var revision: Revision { Revision(phase: phase, epoch: epoch, resumes: resumes) }
 
     /// Whether it is queued or active.
     package var isUnfinished: Bool { phase == .queued || phase == .active }

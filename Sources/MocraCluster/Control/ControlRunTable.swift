@@ -13,7 +13,7 @@ package struct ControlRunTable: Sendable, Equatable {
     package private(set) var all: [String: ControlRun] = [:]
     /// Runs that have not ended.
     package private(set) var openIDs: Set<String> = []
-    /// The size of the records of runs that have not ended.
+    /// The size of the records of runs that have not ended, or that are kept.
     private(set) var openBytes = 0
     private var endedBytes = 0
     /// Ordered by end time, then id.
@@ -51,7 +51,9 @@ package struct ControlRunTable: Sendable, Equatable {
         remove(run.id)
         all[run.id] = run
         if let key = run.idempotencyKey { idsByKey[key] = run.id }
-        if run.phase == .ended {
+        if run.isKept == true {
+            openBytes += run.record.utf8.count
+        } else if run.phase == .ended {
             let ending = Ending(run)
             ended.insert(ending, at: ended.lastIndex { $0 < ending }.map { $0 + 1 } ?? 0)
             count(run, sign: 1)
@@ -96,7 +98,7 @@ package struct ControlRunTable: Sendable, Equatable {
     private mutating func remove(_ id: String) {
         guard let run = all.removeValue(forKey: id) else { return }
         if let key = run.idempotencyKey { idsByKey[key] = nil }
-        if run.phase == .ended {
+        if run.phase == .ended, run.isKept != true {
             if let index = ended.firstIndex(of: Ending(run)) { ended.remove(at: index) }
             count(run, sign: -1)
         } else {
@@ -123,6 +125,7 @@ extension ControlRunTable: Codable {
 
     /// Finished runs come in order, so that decoding only appends to the index.
     package func encode(to encoder: any Encoder) throws {
-        try (ended.map(\.id) + openIDs.sorted()).compactMap { all[$0] }.encode(to: encoder)
+        let others = all.values.filter { $0.phase != .ended || $0.isKept == true }.sorted { $0.id < $1.id }
+        try (ended.compactMap { all[$0.id] } + others).encode(to: encoder)
     }
 }

@@ -9,6 +9,8 @@ package struct ControlShard: Codable, Sendable, Equatable {
     /// The node that is catching up in order to take the shard over.
     package var successor: MemberID?
     package var isSuccessorReady: Bool = false
+    /// The node that follows the journal all the time, because a replay would take long.
+    package var heir: MemberID?
     /// The last node that gave the shard up or lost it, and may still have a copy.
     var formerOwner: MemberID?
     /// The table's `handovers` when `formerOwner` lost the shard. A higher value means a more recent copy.
@@ -41,6 +43,8 @@ package enum ShardCommand: Codable, Sendable, Equatable {
     case release(shard: Int, member: MemberID, epoch: FencingToken?, restedMs: Int = 0)
     /// Sets an operator's override for a host. Nil removes it.
     case override(host: String, order: HostOrder?)
+    /// The owner names the node that is to follow its journal. Nil if none is needed.
+    case setHeir(shard: Int, member: MemberID, heir: MemberID?)
 }
 
 /// Places the shards: evenly on the nodes that accept work, and with as few moves as possible.
@@ -87,6 +91,9 @@ package struct ShardTable: Codable, Sendable, Equatable {
                 return .queueFull
             }
             overrides[host] = order
+        case .setHeir(let index, let member, let heir):
+            guard shard(index)?.owner == member else { return .stale }
+            shards[index].heir = heir
         }
         return .done
     }
@@ -174,17 +181,19 @@ package struct ShardTable: Codable, Sendable, Equatable {
                 moving.append(index)
             }
         }
-        var rest: [Int] = []
-        for index in moving {
-            if let former = shards[index].formerOwner, capacity[former, default: 0] > 0 {
-                capacity[former]? -= 1
-                move(index, to: former)
-            } else {
-                rest.append(index)
+        // These nodes have a copy, or may have one.
+        for preferred in [\ControlShard.heir, \.formerOwner] {
+            for index in exchange(&moving, with: []) {
+                if let member = shards[index][keyPath: preferred], capacity[member, default: 0] > 0 {
+                    capacity[member]? -= 1
+                    move(index, to: member)
+                } else {
+                    moving.append(index)
+                }
             }
         }
         let slots = members.flatMap { Array(repeating: $0, count: capacity[$0] ?? 0) }
-        for (index, member) in zip(rest, slots) { move(index, to: member) }
+        for (index, member) in zip(moving, slots) { move(index, to: member) }
     }
 
     private mutating func move(_ index: Int, to member: MemberID) {

@@ -56,6 +56,10 @@ public struct SinkContext: Sendable {
     /// Whether the sink uploads the parts that an earlier process left. Set for a cancelled sharded run,
     /// whose spools hold the only copy of their items.
     package var uploadsLeftovers: Bool = false
+    /// Whether the run was on one node before it moved to the shards.
+    package var continuesUnsharded: Bool = false
+    /// Whether a sink that uploads gives each item a `_mocra_id`, as it does in a cluster.
+    package var addsIDs: Bool = false
     /// Set if the run began before its directory was restored.
     package var incarnation: Incarnation?
 

@@ -8,6 +8,8 @@ package protocol UploadingSinkFactory: SinkFactory {
 
 extension ConfiguredSink {
     package var uploads: Bool { factory is any UploadingSinkFactory }
+    /// Whether its parts must all have the same columns, also after a move to a cluster.
+    package var takesRowIDs: Bool { uploads && format == "parquet" }
     package var uploadTarget: String? { (factory as? any UploadingSinkFactory)?.target }
 
     /// The format of a sink that uploads files, and the type of any other.

@@ -61,6 +61,7 @@ extension CrawlPlan {
         seedFiles = earlier.seedFiles
         listColumns = earlier.listColumns
         continuesArchives = earlier.continuesArchives
+        hasRowIDs = earlier.hasRowIDs
         spider = own.spider(over: earlier)
         cache = cache ?? earlier.cache
         if let time = earlier.changes?.time { changes?.time = time }

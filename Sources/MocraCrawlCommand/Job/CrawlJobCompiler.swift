@@ -48,7 +48,7 @@ package struct CrawlJobCompiler: JobCompiler {
         do {
             let (stored, lines) = try Terminal.collecting {
                 try Self.checkOptions(of: &job, in: place)
-                return try earlier.map { try change($0, by: job, in: place) }
+                return try earlier.map { try change($0, by: job, sources, in: place) }
                     ?? store(job, sources, in: place)
             }
             let warnings = lines.map { sources.renaming(String($0.trimmingPrefix("mocra: "))) }
@@ -65,6 +65,25 @@ package struct CrawlJobCompiler: JobCompiler {
         configuration.frontier.blockLists += stored.plan.blockLists.orEmpty.map { "\(place.lists)/\($0)" }
         // `accept` has checked the time.
         return (configuration, try? CrawlJob(maxTime: stored.maxTime).maxTimeMs())
+    }
+
+    package func redactedFile(of job: StoredJob) throws -> String {
+        let stored = try Stored(job)
+        var shown = CrawlJob(
+            plan: stored.plan, urls: stored.plan.starts.map(Redaction.text), maxTime: stored.maxTime)
+        shown.from = (stored.plan.seedFiles ?? []).map { HumanText.count($0.count, "seed") }
+        shown.plan.header = shown.plan.header.map { "\(JobOption.headerName($0)): \(Redaction.mask)" }
+        if let cookies = shown.plan.cookies {
+            shown.plan.cookies?.pairs = cookies.pairs.map { _ in Redaction.mask }
+            shown.plan.cookies?.saved = cookies.saved.map { _ in Redaction.mask }
+        }
+        return shown.file
+    }
+
+    package func shardRefusal(of job: StoredJob) throws -> String? {
+        CrawlJob(plan: try Stored(job).plan).options.lazy.compactMap { option in
+            option.shardRefusal.map { "\(option.flag) is not available with shards: \($0)" }
+        }.first
     }
 
     package func outputs(of job: StoredJob, in place: JobPlace) throws -> JobOutputs {
@@ -137,6 +156,7 @@ package struct CrawlJobCompiler: JobCompiler {
             // Only now does the job know its list's columns.
             try check(job, in: place)
         }
+        try job.plan.chooseRowIDs(in: place)
         if let ranks = list.takeRanks() {
             try DurableFile.save("\(place.lists)/\(Self.ranksName)", ranks.encoded)
             files.append(Self.ranksName)
@@ -149,17 +169,52 @@ package struct CrawlJobCompiler: JobCompiler {
             domains: ModuleTraits.domains(of: job.plan.starts))
     }
 
-    /// A run continues with other limits and requests. Its seeds and rows stay as they are.
-    private func change(_ earlier: StoredJob, by changes: CrawlJob, in place: JobPlace) throws -> StoredJob {
-        let changeable = ["max-time", "set", "header"]
-        if let option = changes.options.first(where: { $0.key == nil && !changeable.contains($0.name) }) {
-            throw JobRefusal("a run on a node keeps its seeds, rows and outputs: omit \(option.flag)")
+    /// Changes a job as a resume changes a crawl, and copies its new lists. Its outputs stay.
+    private func change(
+        _ earlier: StoredJob, by requested: CrawlJob, _ sources: JobSources, in place: JobPlace
+    )
+        throws -> StoredJob
+    {
+        if let option = requested.options.first(where: { ["output", "fields", "list"].contains($0.name) }) {
+            throw JobRefusal("a run on a node keeps its outputs and its kind: omit \(option.flag)")
         }
-        guard changes.movedCrawl == nil else { throw JobRefusal("moved_crawl: only a new run takes it") }
-        _ = try changes.maxTimeMs()
-        let job = changes.merged(over: CrawlJob(plan: try Stored(earlier).plan))
-        try check(job, in: place)
-        return StoredJob(plan: try Stored(job).encoded(), files: earlier.files, domains: earlier.domains)
+        guard requested.movedCrawl == nil else { throw JobRefusal("moved_crawl: only a new run takes it") }
+        let hasSeeds = !requested.urls.isEmpty || !requested.from.isEmpty || requested.plan.sitemap
+        guard !place.hasOlderMembers || !hasSeeds && requested.plan.watchedPaths.isEmpty else {
+            throw JobRefusal("new seeds and lists need command version 7 in the cluster: finish upgrading it")
+        }
+        _ = try requested.maxTimeMs()
+        let before = try Stored(earlier)
+        var changes = requested
+        var list = try StartList(
+            seeds: try changes.urls.map(Self.seed),
+            from: try changes.from.map { try sources.path($0, flag: "--from") }, isList: false,
+            isPersistent: true, inMemoryCountMax: Self.storedSeedsMax)
+        changes.plan.takeSeeds(of: list)
+        try changes.plan.checkResumingList(before.plan)
+        try check(changes.merged(over: CrawlJob(plan: before.plan)), in: place)
+        // Other members have copies under the earlier names.
+        try Self.copyLists(of: &changes.plan, sources, suffix: "-\(UInt32.random(in: 0 ... .max))")
+        var job = changes.merged(over: CrawlJob(plan: before.plan))
+        if place.keepsTimeLimit { job.maxTime = job.maxTime ?? before.maxTime }
+        let seedFiles = try job.plan.openSeedFiles(adding: &list, in: place.lists).map(\.record.fileName)
+        if list.takeRanks() != nil { Terminal.printError("warning: the list's ranks are ignored") }
+        if let wider = job.plan.wider(than: before.plan) {
+            Terminal.printError("\(wider) brings back no URL that the run has skipped")
+        }
+        var changed = earlier
+        changed.plan = try Stored(job).encoded()
+        changed.files = earlier.files.adding(seedFiles + changes.plan.watchedPaths)
+        if hasSeeds { changed.seedRevision = (earlier.seedRevision ?? 0) + 1 }
+        return changed
+    }
+
+    /// Replaces the plan's block lists with their copies in the job's directory.
+    private static func copyLists(of plan: inout CrawlPlan, _ sources: JobSources, suffix: String = "") throws
+    {
+        plan.blockLists.orEmpty = try plan.blockLists.orEmpty.enumerated().map { index, source in
+            try sources.copyBlockList(source, as: "block-list-\(index + 1)\(suffix)")
+        }
     }
 
     private func check(_ job: CrawlJob, in place: JobPlace) throws {
@@ -205,4 +260,8 @@ extension CrawlJob {
     }
 
     func maxTimeMs() throws -> Int? { try maxTime.map { try TimeSpan.milliseconds($0, flag: "--max-time") } }
+}
+
+extension CrawlPlan {
+    var watchedPaths: [String] { blockLists.orEmpty }
 }

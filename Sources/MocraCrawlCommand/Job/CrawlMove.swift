@@ -92,6 +92,9 @@ package final class CrawlMove {
             Terminal.printError(
                 "mocra: the crawl's outputs stay here, and the run writes to the node's sinks")
         }
+        if keepsOutputs, let warning = try CrawlOutputs(plan).columnWarning {
+            Terminal.printError("mocra: " + warning)
+        }
         let refused = stored.options.compactMap { option in option.refusal.map { (option, $0) } }
         if let (option, reason) = refused.first(where: { essentialOptions.contains($0.0.name) }) {
             throw ExitError(ExitError.wrongUse, "a crawl with \(option.flag) cannot move: \(reason)")
@@ -133,16 +136,7 @@ package final class CrawlMove {
 
     /// Only an orderly stop finishes the output files, and uploads their last parts.
     private func checkStopped() throws(StoreError) {
-        func names(in directory: String) -> [String] {
-            // A file lists nothing.
-            (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []
-        }
-        let spools = names(in: state.path).filter { $0.hasPrefix(SinkContext.spoolPrefix) }
-        // In a spool directory, only the parts have numbers.
-        let files = spools.flatMap { names(in: "\(state.path)/\($0)") }
-        guard state.wasInterrupted || files.contains(where: { $0.contains(where: \.isNumber) }) else {
-            return
-        }
+        guard state.wasInterrupted || StoredOutput.waitingParts(in: state.path) > 0 else { return }
         throw .foreign(path: state.path, reason: "its outputs may be unfinished: \(CrawlExport.remedy)")
     }
 

@@ -24,13 +24,15 @@ struct JobFlags: ParsableArguments {
     var keyFile: String?
     @Option(help: ArgumentHelp("With --submit, the account that the run belongs to.", valueName: "name"))
     var account: String?
+    @Option(help: ArgumentHelp("With --submit, the name under which the run is listed.", valueName: "text"))
+    var name: String?
     @Flag(help: "With --submit, print the run's id and exit, instead of following it.")
     var detach: Bool = false
     @Option(
         help: ArgumentHelp(
             """
-            With --submit, follow this run again. With further options, such as a higher --max-pages, a run \
-            that has ended continues.
+            With --submit, follow this run again. Further seeds and options, such as --exclude or a higher \
+            --max-pages, change it, and a run that has ended continues.
             """, valueName: "run"))
     var attach: String?
     @Flag(help: "With --resume, continue a crawl although --submit has moved it to a node.")
@@ -43,6 +45,9 @@ struct JobFlags: ParsableArguments {
         guard submit != nil || keyFile == nil && account == nil && attach == nil && !detach else {
             throw ValidationError("--key-file, --account, --detach and --attach require --submit URL")
         }
+        guard name == nil || submit != nil && attach == nil else {
+            throw ValidationError("--name requires --submit URL, and names only a new run")
+        }
         guard submit == nil || !printJob else {
             throw ValidationError("--print-job sends nothing: omit --submit")
         }
@@ -54,9 +59,11 @@ package struct JobSubmission {
     /// Set by the program that has a client for nodes.
     package static let sender: CallbackSlot<@Sendable (JobSubmission) async throws -> Void> = CallbackSlot()
 
-    package let api: String
+    /// Nil for the default of the commands that call a node.
+    package let api: String?
     package let keyFile: String?
     package let account: String?
+    package let name: String?
     package let isDetached: Bool
     /// The run to follow or continue, in place of a new one.
     package let run: String?
@@ -64,7 +71,11 @@ package struct JobSubmission {
     /// Set if the job continues a stopped crawl.
     package let move: CrawlMove?
     fileprivate let job: CrawlJob
-    fileprivate let command: CrawlCommand
+    /// Nil for `mocra seed`.
+    fileprivate let command: CrawlCommand?
+
+    /// Whether a run that has ended stays so.
+    package var onlyChanges: Bool { command == nil }
 
     /// Whether the job sets any option.
     package var hasOptions: Bool { !job.options.isEmpty }
@@ -85,7 +96,20 @@ package struct JobSubmission {
     }
 
     /// Prints a run's summary as the command would for its own.
-    package func report(_ summary: RunSummary) { command.report(summary) }
+    package func report(_ summary: RunSummary) { command?.report(summary) }
+
+    /// Adds seeds to the job of a run.
+    static func add(_ seeds: CrawlJob, to run: String, api: String?, keyFile: String?) async throws {
+        guard let send = sender.callback else {
+            throw ExitError(ExitError.wrongUse, "--run needs the full mocra command: run make build")
+        }
+        for url in seeds.urls { _ = try Seed(argument: url) }
+        try await send(
+            JobSubmission(
+                api: api, keyFile: keyFile, account: nil, name: nil, isDetached: true, run: run,
+                isQuiet: false,
+                move: nil, job: seeds, command: nil))
+    }
 }
 
 extension CrawlCommand {
@@ -163,7 +187,7 @@ extension CrawlCommand {
         }
         try await send(
             JobSubmission(
-                api: api, keyFile: jobOptions.keyFile, account: jobOptions.account,
+                api: api, keyFile: jobOptions.keyFile, account: jobOptions.account, name: jobOptions.name,
                 isDetached: jobOptions.detach, run: jobOptions.attach, isQuiet: reporting.quiet, move: move,
                 job: move?.job ?? job,
                 command: self))

@@ -175,6 +175,7 @@ extension JobOption {
         JobOption("submit") { $0.jobOptions.submit != nil },
         JobOption("key-file") { $0.jobOptions.keyFile != nil },
         JobOption("account") { $0.jobOptions.account != nil },
+        JobOption("name") { $0.jobOptions.name != nil },
         JobOption("detach") { $0.jobOptions.detach },
         JobOption("ignore-move") { $0.jobOptions.ignoreMove },
         JobOption("attach") { $0.jobOptions.attach != nil },

@@ -47,8 +47,8 @@ extension CrawlJob {
 extension Engine {
     /// Makes the run begin with the crawl that its job has brought, if any. Returns that crawl's ranks.
     func useMovedCrawl(of job: StoredJob, in place: JobPlace) throws -> DomainRanks? {
-        guard job.files.contains(MovedCrawl.fileName) else { return nil }
-        let crawl = try MovedCrawl(path: "\(place.lists)/\(MovedCrawl.fileName)", policy: place.configuration)
+        guard let name = job.movedCrawl else { return nil }
+        let crawl = try MovedCrawl(path: "\(place.lists)/\(name)", policy: place.configuration)
         try use(crawl)
         return try crawl.ranks()
     }

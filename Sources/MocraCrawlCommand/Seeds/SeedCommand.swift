@@ -4,13 +4,14 @@ internal import MocraEngine
 
 package struct SeedCommand: AsyncParsableCommand {
     package static let configuration: CommandConfiguration = CommandConfiguration(
-        commandName: "seed", abstract: "Add seeds to a running or stopped crawl.",
+        commandName: "seed", abstract: "Add seeds to a running or stopped crawl, or to a job.",
         discussion: """
             The seeds are stored in the crawl's state directory, and their hosts join its scope. A running \
             crawl queues them within a second, and a stopped one when it resumes.
 
             Example: mocra seed https://new.example.org/ other.example
             Example: mocra seed --from more.txt --state web
+            Example: mocra seed new.example.org --run 0198c2f1-7e4a-7b3c-9d21-4f6e8a0b1c2d
             """)
 
     /// How long the command waits for a running crawl to queue the seeds.
@@ -27,9 +28,30 @@ package struct SeedCommand: AsyncParsableCommand {
             "Crawl state directory (default: the only crawl in .mocra).", valueName: "directory"))
     var state: String?
 
+    @Option(name: .customLong("run"), help: ArgumentHelp("Add them to this job on a node.", valueName: "id"))
+    var runID: String?
+    @Option(help: ArgumentHelp("With --run, the node's API (default: $MOCRA_API).", valueName: "url"))
+    var api: String?
+    @Option(
+        help: ArgumentHelp(
+            "With --run, the file with an API key of the role jobs (default: $MOCRA_API_KEY_FILE).",
+            valueName: "file"))
+    var keyFile: String?
+
     package init() {}
 
+    package func validate() throws {
+        guard runID == nil ? api == nil && keyFile == nil : state == nil else {
+            throw ValidationError("give --state for a crawl, or --run with --api and --key-file for a job")
+        }
+    }
+
     package func run() async throws {
+        if let runID {
+            guard !urls.isEmpty || !from.isEmpty else { throw Self.noSeeds }
+            return try await JobSubmission.add(
+                CrawlJob(urls: urls, from: from), to: runID, api: api, keyFile: keyFile)
+        }
         let path = try StatePath.find(state)
         do {
             let plan = try Self.plan(in: path)
@@ -56,6 +78,10 @@ package struct SeedCommand: AsyncParsableCommand {
         }
     }
 
+    private static var noSeeds: ExitError {
+        ExitError(ExitError.wrongUse, "no seed to add: pass a URL, or a list with --from FILE")
+    }
+
     /// Refuses a crawl that would never take the seeds.
     private static func plan(in path: String) throws -> CrawlPlan {
         let top = CrawlOverrides(state: path).directory
@@ -74,7 +100,7 @@ package struct SeedCommand: AsyncParsableCommand {
         }
         guard try MoveRecord(in: path) == nil else {
             throw ExitError(
-                ExitError.wrongUse, "the crawl in \(path) has moved to a node: add URLs through its API")
+                ExitError.wrongUse, "the crawl in \(path) has moved to a node: name its run with --run ID")
         }
         try DataDirectory.unlock(path)
         return plan
@@ -82,9 +108,7 @@ package struct SeedCommand: AsyncParsableCommand {
 
     private func store(in path: String) throws -> (addition: SeedInbox.Addition, count: Int) {
         var list = try StartList(urls: urls, from: from, isList: false, isPersistent: true)
-        guard !list.seeds.isEmpty else {
-            throw ExitError(ExitError.wrongUse, "no seed to add: pass a URL, or a list with --from FILE")
-        }
+        guard !list.seeds.isEmpty else { throw Self.noSeeds }
         let stored = try SeedInbox(state: path).add { writer in
             for seed in list.seeds { try writer.append(seed) }
             try list.readRest { try writer.append($0) }

@@ -6,6 +6,12 @@ package enum Bottleneck: UInt8, Sendable, CaseIterable {
     case politeness, crawlDelay, operatorOrder, addressDelay, moduleRate, sites, addressConcurrency
     case rateLimit, backoff, retryAfter
 
+    /// Nil unless `name` is that of a case.
+    package init?(named name: String?) {
+        guard let name, let found = Self.allCases.first(where: { "\($0)" == name }) else { return nil }
+        self = found
+    }
+
     /// The kind that stands for it in JSON and metrics.
     package var kind: Bottleneck {
         switch self {
@@ -63,7 +69,7 @@ package enum Bottleneck: UInt8, Sendable, CaseIterable {
 }
 
 /// What has limited a run, second by second.
-struct BottleneckHistory: Sendable, Equatable {
+package struct BottleneckHistory: Sendable, Equatable {
     /// With fewer samples, a run has no `main` bottleneck.
     private static let samplesMin: Int = 3
 
@@ -73,8 +79,17 @@ struct BottleneckHistory: Sendable, Equatable {
     /// The seconds that the lanes have spent under each bottleneck, or under none.
     private var seconds: [Bottleneck?: Int] = [:]
 
+    init() {}
+
+    /// The history of a run in another process.
+    package init(current: Bottleneck?, main: Bottleneck?) {
+        self.current = current
+        samples = Self.samplesMin
+        seconds[main] = samples
+    }
+
     /// The bottleneck that has held the lanes back for longest, unless they were free for much longer.
-    var main: Bottleneck? {
+    package var main: Bottleneck? {
         guard samples >= Self.samplesMin, let most = Bottleneck.allCases.compactMap({ seconds[$0] }).max(),
             2 * most >= seconds[nil, default: 0]
         else { return nil }

@@ -53,6 +53,7 @@ package final class ShardJournal: Sendable {
     /// A copy of parts of `state` under its own lock, so that it can be read while a call blocks.
     private let summary: Mutex<(sequence: UInt64, wantsSnapshot: Bool, failure: JournalError?)> = Mutex(
         (0, false, nil))
+    private let byteCount: Atomic<Int> = Atomic(0)
     private let isCancelled: Atomic<Bool> = Atomic(false)
     private let writeStart: Mutex<LoopInstant?> = Mutex(nil)
 
@@ -67,6 +68,9 @@ package final class ShardJournal: Sendable {
 
     /// The number of records that count.
     package var sequence: UInt64 { summary.withLock { $0.sequence } }
+
+    /// How much a node without a copy has to replay. Units: bytes.
+    package var replayBytes: Int { byteCount.load(ordering: .relaxed) }
 
     /// Whether `snapshotStep` has something to do.
     package var wantsSnapshot: Bool { summary.withLock { $0.wantsSnapshot } }
@@ -87,7 +91,9 @@ package final class ShardJournal: Sendable {
     package func cancel() { isCancelled.store(true, ordering: .relaxed) }
 
     /// Deletes a node's copy of a shard that no instance is using.
-    package static func discard(shard: Int, in local: any Store) throws(StoreError) {
+    package static func discard(shard: Int, in local: any Store, _ reclaimer: SpaceReclaimer? = nil)
+        throws(StoreError)
+    {
         let keys = ShardKeys(shard: shard)
         guard try local.value(.meta, keys.positionKey) != nil else { return }
         var batch = StoreBatch()
@@ -96,6 +102,7 @@ package final class ShardJournal: Sendable {
         }
         batch.delete(.meta, keys.positionKey)
         try local.write(batch, durably: false)
+        reclaimer?.reclaim(keys.prefixNumbers)
     }
 
     // MARK: Reading
@@ -217,6 +224,7 @@ package final class ShardJournal: Sendable {
                 > max(
                     options.snapshotBytesMin, 2 * position.snapshotBytes,
                     state.compactBytes - position.snapshotBytes)
+        byteCount.store(position.snapshotBytes + position.bytesSinceSnapshot, ordering: .relaxed)
         summary.withLock { summary in
             summary.sequence = position.sequence
             summary.wantsSnapshot = isDue || position.snapshotOffset != nil

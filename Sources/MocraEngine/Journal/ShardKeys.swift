@@ -8,6 +8,8 @@ struct ShardKeys: Sendable {
     var lowerBound: [UInt8] { Self.start(of: shard) }
     var upperBound: [UInt8] { Self.start(of: shard + 1) }
 
+    var prefixNumbers: Range<UInt64> { UInt64(shard + 1) << Self.runBits..<UInt64(shard + 2) << Self.runBits }
+
     /// In table `meta`, outside the shard's range: each node has its own position.
     var positionKey: [UInt8] { Array("position/\(shard)".utf8) }
 

@@ -161,14 +161,16 @@ package final class ShardStore: RunStoreHost {
         }
     }
 
-    /// Deletes a run's rows. No view of the run may be writing.
-    package func remove(run id: String) async throws(StoreError) {
+    /// Deletes a run's rows, and returns their prefix. No view of the run may be writing.
+    @discardableResult
+    package func remove(run id: String) async throws(StoreError) -> KeyPrefix? {
         removedURLs.add(urlCount(of: id), ordering: .relaxed)
-        guard let prefix = prefixes.withLock({ $0.byRun.removeValue(forKey: id) }) else { return }
+        guard let prefix = prefixes.withLock({ $0.byRun.removeValue(forKey: id) }) else { return nil }
         try await writer.commit { [rows, key = numberKey(id)] batch throws(StoreError) in
             batch.delete(.meta, key)
             try rows.deleteRows(under: prefix, &batch)
         }
+        return prefix
     }
 
     /// Requests a snapshot once deleted runs make up most of the journal, whose growth alone may never bring

@@ -32,6 +32,7 @@ package struct RunOpening {
     private static let defaultsKey = Array("defaults".utf8)
     private static let layoutKey = Array("sharded".utf8)
     private static let epochKey = Array("epoch".utf8)
+    private static let seedRevisionKey: [UInt8] = Array("seed-revision".utf8)
     /// A page or input is dead-lettered after this many crashes.
     static let deathsMax = 3
 
@@ -124,14 +125,17 @@ package struct RunOpening {
     ///
     /// - Parameters:
     ///   - startsAgain: Every module begins, also one that did before.
+    ///   - seedRevision: As `RunOptions.seedRevision`.
     ///   - waits: If false, the rows are written with the writer's next commit.
     @discardableResult
     func prepare(
         _ writer: StoreWriter, _ frontier: FrontierStore, _ registered: [CompiledModule], startsAgain: Bool,
-        waits: Bool = true
+        seedRevision: Int? = nil, waits: Bool = true
     ) async throws(StoreError) -> [(place: StoredStepInput.Position, task: StoredStepInput)] {
         let isStarter = frontier.outbox.remote?.map.isHome ?? true
-        let begun = !isStarter ? [] : startsAgain ? Array(registered.indices) : newModules
+        let revision = seedRevision.map { Array("\($0)".utf8) }
+        let hasNewSeeds = try revision != nil && store.value(.meta, Self.seedRevisionKey) != revision
+        let begun = !isStarter ? [] : startsAgain || hasNewSeeds ? Array(registered.indices) : newModules
         let tasks = begun.map { module in
             let start = registered[module].start
             var task = StoredStepInput(
@@ -142,6 +146,7 @@ package struct RunOpening {
         }
         guard !batch.isEmpty || !tasks.isEmpty || merge != nil else { return [] }
         var changes = batch
+        if let revision { changes.put(.meta, Self.seedRevisionKey, revision) }
         let started = tasks.map { (frontier.putTask($0, parentLog: 0, &changes), $0) }
         frontier.count(RunCounters(), &changes)
         if waits {

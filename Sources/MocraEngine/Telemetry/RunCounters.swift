@@ -127,7 +127,7 @@ public struct RunProgress: Sendable, Equatable {
     public var pause: IntakePause?
     /// Set while fetching is paused for our own resolver, network or proxy.
     package var outage: Outage?
-    var bottlenecks: BottleneckHistory = BottleneckHistory()
+    package var bottlenecks: BottleneckHistory = BottleneckHistory()
     /// Set for the run of a task stream.
     package var backlog: StreamBacklog?
     /// The time until the next queued URL may be fetched; nil if that depends on an event.

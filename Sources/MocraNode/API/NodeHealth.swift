@@ -110,7 +110,7 @@ final class NodeHealth: Sendable {
         let paused = look.runs.values.count { $0.pause != nil }
         part("queue", isDegraded: paused > 0, "runs waiting for disk space: \(paused)")
         if tasks?.isConnected == false { part("queue", isDegraded: true, Self.brokerError) }
-        components.merge(registeredComponents(failingSinks: look.runs.values.flatMap(\.failingSinks))) { $1 }
+        components.merge(registeredComponents(failingSinks: Array(manager.pulse.failingSinks))) { $1 }
         part("cache", isDegraded: manager.cache.hasFailed, "the response cache is unavailable: see the log")
         let lookups =
             look.totals.failedLookups.map { $1.milliseconds(to: .now()) < Self.lookupsMs ? $0 : 0 } ?? 0
@@ -123,6 +123,9 @@ final class NodeHealth: Sendable {
         part(
             "api", isDegraded: meter.isNearConnectionLimit,
             "three quarters of the API's connections are in use: raise the limit of open files")
+        if manager.pulse.isCopyingLists.load(ordering: .relaxed) {
+            part("job_lists", isDegraded: true, "the node is still copying the lists of jobs")
+        }
         components["raft"] = cluster?.report.health ?? Component(status: "not_configured")
         if manager.setup.configuration.cache.backend == .raftRocksDB, cluster?.raft.status.leader == nil {
             part("cache", isDegraded: true, "the shared cache is unavailable without a Raft leader")

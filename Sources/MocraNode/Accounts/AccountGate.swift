@@ -63,14 +63,18 @@ final class AccountGate: Sendable {
     /// Queues a run that has ended, and stores `change` to its record in the same step. In a cluster, an
     /// unsharded run resumes only through its own node.
     func resume(_ id: String, changing change: RunChange = { _ in }) async throws {
-        if let account = await runIndex.account(of: id),
-            let most = manager.setup.configuration.limits.accounts.first(where: { $0.matches(account) })?
-                .retainedBytesMax
-        {
-            try await checkRetainedBytes(of: account, most: most)
-        }
+        try await checkResuming(id)
         guard let control else { return try await manager.resume(id, changing: change) }
         try await control.resume(id, changing: change)
+    }
+
+    /// Throws if the run's account may retain no more data.
+    func checkResuming(_ id: String) async throws(APIError) {
+        guard let account = await runIndex.account(of: id),
+            let most = manager.setup.configuration.limits.accounts.first(where: { $0.matches(account) })?
+                .retainedBytesMax
+        else { return }
+        try await checkRetainedBytes(of: account, most: most)
     }
 
     /// Throws 403 if the account's retained runs have `most` bytes or more. A 429 would be retried, and a

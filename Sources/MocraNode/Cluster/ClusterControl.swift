@@ -53,6 +53,8 @@ struct ClusterControl: RunDispatcher {
 
     func requireAccountSupport() throws(APIError) { try require(CommandVersion.accounts, for: "accounts") }
 
+    func supports(_ version: UInt8) -> Bool { client.replica.read(\.commandVersion) >= version }
+
     /// - Parameter feature: A noun in the plural.
     func require(_ version: UInt8, for feature: String) throws(APIError) {
         guard client.replica.read(\.commandVersion) < version else { return }
@@ -129,23 +131,64 @@ struct ClusterControl: RunDispatcher {
         }
     }
 
-    /// Queues a run that has ended. Unless it is sharded, this node must be the one that has it.
+    /// Queues a run that has ended. If one node has the run, it must be this one.
     func resume(_ id: String, changing change: RunChange) async throws {
-        guard let run = client.replica.read({ $0.runs[id] }), let ended = RunRecord(run) else {
-            throw NodeError.noRun(id)
-        }
-        guard run.isSharded == true else {
+        let (run, ended) = try known(id)
+        guard run.isStopping != true else { throw NodeError.state("run \(id) is still stopping") }
+        guard !run.isOnOneNode else {
             try await manager.resume(id, changing: change)
-            // Until this node has reported, the others would still show the run as ended.
-            let deadline = LoopInstant.now().advanced(byMs: Self.reportMs)
-            while client.replica.read({ $0.runs[id] }) == run, .now() < deadline {
-                try await Task.sleep(for: .milliseconds(20))
-            }
-            return
+            return try await waitForReport(after: run)
         }
         try require(CommandVersion.resumes, for: "resumed runs")
-        guard try await send(.resume(run, with: try ended.resumed(change))) == .done else {
+        let record = try ended.resumed(change)
+        let command: ControlCommand =
+            supports(CommandVersion.steering)
+            ? .change(run, to: record, .resumes) : .resume(run, with: record)
+        guard try await send(command) == .done else {
             throw NodeError.state("run \(id) has just been resumed or cancelled")
+        }
+    }
+
+    /// Gives a run another job. If one node has the run, it must be this one.
+    func change(_ id: String, _ change: RunChange) async throws {
+        try require(CommandVersion.steering, for: "changes to a job")
+        while true {
+            let (run, record) = try known(id)
+            let changed = try record.changed(change)
+            guard !run.isOnOneNode else {
+                try await manager.change(id, change)
+                return try await waitForReport(after: run)
+            }
+            // The command fails if the run has started or ended meanwhile.
+            if try await send(.change(run, to: changed, .keepsPhase)) == .done { return }
+            try await Task.sleep(for: .milliseconds(20))
+        }
+    }
+
+    func stop(_ id: String) async throws {
+        try require(CommandVersion.steering, for: "stopped runs")
+        while true {
+            let (run, record) = try known(id)
+            guard record.isStopped != true else { return }
+            try record.checkStoppable()
+            // The command fails if the run has started or ended meanwhile.
+            if try await send(.stop(run, record)) == .done { return }
+            try await Task.sleep(for: .milliseconds(20))
+        }
+    }
+
+    func known(_ id: String) throws(NodeError) -> (run: ControlRun, record: RunRecord) {
+        guard let run = client.replica.read({ $0.runs[id] }), let record = RunRecord(run) else {
+            throw .noRun(id)
+        }
+        return (run, record)
+    }
+
+    /// Until this node has reported a change to its run, the others would not show it.
+    private func waitForReport(after run: ControlRun) async throws {
+        let deadline = LoopInstant.now().advanced(byMs: Self.reportMs)
+        while client.replica.read({ $0.runs[run.id] }) == run, .now() < deadline {
+            try await Task.sleep(for: .milliseconds(20))
         }
     }
 
@@ -213,4 +256,9 @@ struct ClusterControl: RunDispatcher {
             throw NodeError(error)
         }
     }
+}
+
+extension ControlRun {
+    /// Whether the record of one node decides about the run. Otherwise the control state does.
+    var isOnOneNode: Bool { isSharded != true && owner != nil }
 }

@@ -68,7 +68,8 @@ struct ClusterRunList: Sendable {
             let placement = runs.contains { $0.0.phase == .queued } ? RunPlacementMachine(control) : nil
             return runs.map { run, record in
                 let pause = run.isUnfinished ? ControlMachine.pause(of: run, among: control.paused) : nil
-                var waitsFor = run.waitsFor
+                var waitsFor =
+                    run.waitsFor ?? (record.state == .running ? record.figures.activity?.fault : nil)
                 if run.phase == .queued, case .wait(let reason)? = placement?.decide(run) {
                     waitsFor = reason
                 }
@@ -78,7 +79,8 @@ struct ClusterRunList: Sendable {
                     waitsFor = "node \(owner.profile.name) is down: the run moves after raft.grace_ms"
                 }
                 return RunRoutes.RunView(
-                    record: record, paused: pause, waitsFor: pause == nil ? waitsFor : nil)
+                    record: record, paused: pause, waitsFor: pause == nil ? waitsFor : nil,
+                    hasShards: control.shards != nil)
             }
         }
         let owners = Set(runs.filter { $0.1.state == .running && $0.1.shards == nil }.compactMap(\.0.owner))

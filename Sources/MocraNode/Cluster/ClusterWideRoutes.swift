@@ -33,9 +33,17 @@ struct ClusterWideRoutes: Sendable {
             (.get, DomainRoutes.queuePattern):
             route.handle = refreshing { try await askOwner(local, $0) }
             route.answers.1 = Self.listingUnavailable(local.answers.1)
-        case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"),
-            (.post, RunRoutes.resumePattern), (.post, JobRoutes.resumePattern):
+        case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"):
             route.handle = refreshing { try await askOwner(local, $0) }
+        case (.post, RunRoutes.resumePattern), (.post, JobRoutes.resumePattern),
+            (.post, JobRoutes.changePattern), (.post, JobRoutes.uploadPattern):
+            route.handle = refreshing { call in
+                let id = try call.runID()
+                let isOnOneNode = cluster.control.client.replica.read { $0.runs[id]?.isOnOneNode == true }
+                return isOnOneNode ? try await askOwner(local, call) : try await local.handle(call)
+            }
+        case (.post, "/runs/{id}/stop"), (.delete, "/runs/{id}"), (.get, "/jobs/{id}"):
+            route.handle = refreshing(local.handle)
         case (_, RetryRoutes.pattern):
             route.handle = refreshing { try await askOwner(local, $0) }
             route.answers.1 = Self.listingUnavailable(local.answers.1)
@@ -89,9 +97,6 @@ struct ClusterWideRoutes: Sendable {
         }
         if run.isSharded == true, route.method == .get || route.pattern == RetryRoutes.pattern {
             return try await askAll(route, call)
-        }
-        if run.isSharded == true, [RunRoutes.resumePattern, JobRoutes.resumePattern].contains(route.pattern) {
-            return try await route.handle(call)
         }
         if run.isSharded == true, route.pattern == "/frontier/urls" {
             return try await ShardedFrontierRoutes(cluster: cluster, node: node, route: route).add(call)
@@ -153,8 +158,12 @@ struct ClusterWideRoutes: Sendable {
         {
             return refusal
         }
-        let missing =
-            replies.filter { $0.answer?.status ?? 503 >= 500 }.map(\.node) + (await unavailableShards())
+        // A node that is down and has no runs of its own can hide only the URLs of its shards.
+        let needsNodes =
+            route.pattern != "/why"
+            || cluster.control.client.replica.read { $0.runs.all.values.contains(where: \.isOnOneNode) }
+        let silent = replies.filter { $0.answer.map { $0.status >= 500 } ?? needsNodes }.map(\.node)
+        let missing = silent + (await unavailableShards())
         let parts = replies.compactMap { $0.answer?.json }
         guard case .object(var merged)? = parts.dropFirst().reduce(parts.first, { $0?.merged(with: $1) })
         else {

@@ -3,6 +3,7 @@
 import Foundation
 import MocraCluster
 import MocraEngine
+import MocraFastPath
 
 private func json(_ value: some Encodable) -> String {
     do {
@@ -36,6 +37,7 @@ extension ControlRun {
         account = record.account
         summary = record.withoutInput.map { json($0) }
         hasStarted = record.starts > 0
+        if record.isKept { isKept = true }
     }
 }
 
@@ -55,6 +57,7 @@ extension ControlRun.Report {
         // A sharded run can be reopened from this record, and its seeds define its scope.
         let stored = phase == .ended && record.shards == nil ? record.withoutInput ?? record : record
         self.init(phase: phase, hasStarted: record.starts > 0, waitsFor: waitsFor, record: json(stored))
+        if record.isKept { isKept = true }
     }
 }
 
@@ -82,6 +85,7 @@ extension RunRecord {
             state = .queued
             if run.owner == nil { (node, epoch) = (nil, nil) }
         }
+        if run.isStopping == true || run.isReopened == true { isStopped = run.isStopping }
         isCancelling = run.isUnfinished ? run.isCancelling : nil
         if run.isCancelling == true, state == .completed { state = .cancelled }
         guard let cancellation = run.cancellation else { return }
@@ -102,6 +106,18 @@ extension RunRecord {
 extension ControlCommand {
     static func resume(_ run: ControlRun, with record: RunRecord) -> ControlCommand {
         .resume(run: run.id, epoch: run.epoch, record: json(record))
+    }
+
+    static func stop(_ run: ControlRun, _ record: RunRecord) -> ControlCommand {
+        // Shards may still have items to deliver, for which they need a coordinator.
+        let endsAtOnce = run.isSharded != true || record.starts == 0
+        return .stop(
+            run: run.id, from: run.revision, record: endsAtOnce ? json(record.stopped(at: .now())) : nil)
+    }
+
+    static func change(_ run: ControlRun, to record: RunRecord, _ effect: ControlRun.Effect) -> ControlCommand
+    {
+        .change(run: run.id, from: run.revision, record: json(record), effect: effect)
     }
 }
 

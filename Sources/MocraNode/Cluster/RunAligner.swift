@@ -86,8 +86,11 @@ struct RunAligner {
             }
         }
         guard !pending.isEmpty else { return [] }
-        let runs = replica.read { state in pending.sorted().map { (id: $0, run: state.runs[$0]) } }
-            .filter { $0.run?.isSharded != true }
+        let all = replica.read { state in pending.sorted().map { (id: $0, run: state.runs[$0]) } }
+        for case (_, let run?) in all where run.isSharded == true && run.resumes != nil {
+            dropRows(ofMoved: run.id, on: manager)
+        }
+        let runs = all.filter { $0.run?.isSharded != true }
         // An archived run matters again only if the cluster has reopened it, or no longer has it here.
         let reopened = runs.filter { $0.run.map { $0.phase != .ended || $0.owner != member } ?? false }
         do throws(NodeError) {
@@ -111,6 +114,20 @@ struct RunAligner {
             if update == nil, manager.table.isArchivable(id) { manager.retention.markReported(id) }
             return update
         }
+    }
+
+    /// Removes what this node has of a run that has moved to the shards, which write to the same directory.
+    private func dropRows(ofMoved id: String, on manager: isolated RunManager) {
+        do throws(NodeError) {
+            try RunRetention.recall([id], on: manager)
+        } catch {
+            manager.log.error("\(error)")
+            manager.grants?.retryLater(id)
+        }
+        // A run that is in use is aligned again afterwards.
+        guard manager.table.hold(id) else { return }
+        manager.table.forget(id, dropped: nil)
+        manager.remove(id, keepsFiles: true)
     }
 
     /// Whether placement would refuse this node the run now, so that giving it back cannot loop.
@@ -148,6 +165,11 @@ struct RunAligner {
             guard var record = local ?? (isGranted ? RunRecord(run)?.restarted : nil) else { return }
             // A run that comes back resumes from the state that it left here.
             if isGranted { (record.state, record.endedAt, record.reason) = (.queued, nil, nil) }
+            // An operator may have changed the run while it had no owner.
+            if isGranted, run.isReopened == true {
+                record.job = RunRecord(run)?.job
+                record.isStopped = nil
+            }
             if isGranted, local == nil || (local?.node != nil && local?.epoch == nil) {
                 manager.grants?.arrivals.insert(id)
             }
@@ -159,6 +181,8 @@ struct RunAligner {
         if run.cancellation != nil, manager.table.runs[id]?.isCancelled != true {
             // It fails only for a run that has already ended, whose report then settles the state.
             try? manager.cancel(id)
+        } else if run.isStopping == true {
+            try? manager.stop(run: id)
         }
     }
 
@@ -185,6 +209,7 @@ struct RunAligner {
             report.hasStarted = false
         }
         if phase == .queued, manager.grants?.givenUp.contains(id) == true { report.hasStarted = false }
+        if replica.read(\.commandVersion) < CommandVersion.steering { report.isKept = nil }
         return report == run.report ? nil : .report(id: id, epoch: epoch, report)
     }
 
@@ -263,6 +288,7 @@ extension RunRecord {
         record.figures = RunFigures()
         record.deadLetters = 0
         record.isCancelled = nil
+        record.isStopped = nil
         return record
     }
 }

@@ -5,23 +5,28 @@ import Logging
 import MocraCluster
 import MocraEngine
 import MocraRaft
+import Synchronization
 
-/// Copies the files of a cluster's unfinished jobs from other members, and removes those of expired runs.
+/// Copies the files of a cluster's resumable jobs from other members, and removes those of expired runs.
 struct JobListKeeper: Sendable {
     private static let pattern: String = "/runs/{id}/files/{name}"
     private static let pieceBytes: Int = 512 << 10
     private static let interval: Duration = .milliseconds(250)
+    /// Runs that have ended are many, and are looked at only once in this many rounds.
+    private static let endedRounds: Int = 8
     private static let sweepRounds: Int = 2_400
 
     private let lists: JobLists
     private let cluster: ClusterMember?
     private let runIndex: RunIndex
+    private let pulse: NodePulse
     private let log: Logger
 
     init(_ manager: RunManager, _ cluster: ClusterMember?, _ runIndex: RunIndex) {
         lists = JobLists(manager.files)
         self.cluster = cluster
         self.runIndex = runIndex
+        pulse = manager.pulse
         log = manager.log
     }
 
@@ -46,23 +51,33 @@ struct JobListKeeper: Sendable {
 
     /// Returns when the task is cancelled.
     func run() async {
-        var complete: Set<String> = []
+        // By run, the record whose files this node has. A change can add files.
+        var complete: [String: String] = [:]
         var failures: [String: String] = [:]
         for round in 0... {
-            let runs = cluster?.control.client.replica.read { state in
-                state.runs.open.filter { $0.isUnfinished && $0.versions[NodeJob.moduleName] != nil }
+            let looksAtAll = round.isMultiple(of: Self.endedRounds)
+            let runs =
+                cluster?.control.client.replica.read { state in
+                    (looksAtAll ? Array(state.runs.all.values) : state.runs.open)
+                        .filter { $0.versions[NodeJob.moduleName] != nil }
+                } ?? []
+            if looksAtAll, case let ids = Set(runs.map(\.id)) {
+                complete = complete.filter { ids.contains($0.key) }
             }
-            complete.formIntersection((runs ?? []).map(\.id))
-            for run in runs ?? [] where !complete.contains(run.id) {
+            // Runs that wait for their lists come first.
+            for run in runs.filter({ complete[$0.id] != $0.record }).sorted(by: {
+                $0.isUnfinished && !$1.isUnfinished
+            }) {
                 do {
                     guard let record = RunRecord(run), try await copyFiles(of: record) else { continue }
-                    complete.insert(run.id)
+                    complete[run.id] = run.record
                     failures[run.id] = nil
                 } catch {
                     guard failures.updateValue("\(error)", forKey: run.id) != "\(error)" else { continue }
                     log.error("run \(run.id): cannot copy the job's lists, retrying: \(error)")
                 }
             }
+            pulse.isCopyingLists.store(false, ordering: .relaxed)
             if round % Self.sweepRounds == Self.sweepRounds - 1 { await sweep() }
             // The sleep fails only when the task is cancelled.
             guard (try? await Task.sleep(for: Self.interval)) != nil else { return }
@@ -80,7 +95,7 @@ struct JobListKeeper: Sendable {
 
     /// Returns whether this node now has all of the job's files.
     private func copyFiles(of record: RunRecord) async throws -> Bool {
-        guard let cluster else { return true }
+        guard let cluster, record.state != .cancelled else { return true }
         for name in lists.missingFiles(of: record) {
             for member in cluster.raft.status.members.shuffled()
             where try await copy(name, of: record, from: member.id, cluster.peers) {
@@ -104,6 +119,7 @@ struct JobListKeeper: Sendable {
             guard let answer = try await peers.ask(.get, Self.pattern, call, of: [member]).first?.answer,
                 answer.status == 200
             else { return false }
+            pulse.isCopyingLists.store(true, ordering: .relaxed)
             let isLast = answer.bytes.count < Self.pieceBytes
             try await BlockingPool.disk.run {
                 try StoreDirectory(lists.directory(of: record)).make()

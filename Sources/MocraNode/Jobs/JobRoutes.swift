@@ -23,10 +23,18 @@ struct JobRoutes: RouteGroup {
     }
 
     static let resumePattern: String = "/jobs/{id}/resume"
+    static let changePattern: String = "/jobs/{id}/change"
+    static let uploadPattern: String = "/jobs/{id}/uploads"
 
     private static let accepted: APISchema = .object([
         .init("run_id", .string), .init("warnings", .array(.string)),
     ])
+    private static let change: APISchema = .object([.init("job", .map(.anything), isRequired: false)])
+    private static let piece: APISchema = .object([
+        .init("upload", .string, isRequired: false), .init("offset", .integer(nil), isRequired: false),
+        .init("data", .string),
+    ])
+    private static let receipt: APISchema = .object([.init("upload", .string), .init("bytes", .integer(nil))])
     private static let identifiers: UUIDv7Generator = UUIDv7Generator()
     /// One thread, so that two pieces never pass the checks of size together.
     private static let uploader: BlockingPool = BlockingPool(name: "mocra-uploads", threadsMax: 1)
@@ -35,6 +43,8 @@ struct JobRoutes: RouteGroup {
     private static let account: APIRoute.Parameter = .init(
         "account", .text(APIBody.textMax), "The account that the job belongs to.")
     private static let forbidden: (Int, String) = (403, "The key lacks the role `jobs`.")
+    private static let notFound: (Int, String) = (404, "Run not found.")
+    private static let wrongOffset: (Int, String) = (409, "The offset is not the upload's size.")
 
     let node: NodeContext
 
@@ -44,38 +54,51 @@ struct JobRoutes: RouteGroup {
                 method: .post, pattern: "/jobs", access: .write, scope: .accounts,
                 text: "Queue a run of a job file, as `mocra crawl --print-job` prints it.",
                 parameters: [
-                    Self.account,
+                    Self.account, .init("name", .text(APIBody.textMax), "The name under which it is listed."),
                     .init("idempotency_key", .text(APIBody.textMax), "A repeated key returns the same run."),
                 ], body: .map(.anything), parsesBody: true,
                 others: [RegionDirectory.redirection, Self.forbidden],
                 answers: (202, Self.accepted), handle: submit),
             APIRoute(
+                method: .get, pattern: "/jobs/{id}", access: .read, scope: .run,
+                text: "Get a run's job file, without the values of its headers and cookies.",
+                others: [Self.notFound, (409, "The run has no job.")], answers: (200, .map(.anything)),
+                handle: {
+                    .text(try compiler.redactedFile(of: try await run(of: $0).job), type: "application/json")
+                }),
+            APIRoute(
                 method: .post, pattern: Self.resumePattern, access: .write, scope: .run,
-                text: "Continue a job's run that has ended, with other limits or headers.",
-                body: .object([.init("job", .map(.anything), isRequired: false)]),
-                others: [
-                    Self.forbidden, (404, "Run not found."),
-                    (409, "The run was cancelled, or has not ended."),
-                ], answers: (200, Self.accepted), handle: resume),
+                text: "Give a job more seeds or other options, and continue its run if that has ended.",
+                body: Self.change,
+                others: [Self.forbidden, Self.notFound, (409, "The run was cancelled, or is stopping.")],
+                answers: (200, Self.accepted), handle: { try await change($0, resumes: true) }),
+            APIRoute(
+                method: .post, pattern: Self.changePattern, access: .write, scope: .run,
+                text: "Give a job more seeds or other options. A run that has ended stays so.",
+                body: Self.change,
+                others: [Self.forbidden, Self.notFound, (409, "The run was cancelled, or is stopping.")],
+                answers: (200, Self.accepted), handle: { try await change($0, resumes: false) }),
             APIRoute(
                 method: .post, pattern: "/jobs/uploads", access: .write, scope: .accounts,
                 text: "Upload a piece of a list in Base64. A job names the list as `upload:ID`.",
-                parameters: [Self.account],
-                body: .object([
-                    .init("upload", .string, isRequired: false),
-                    .init("offset", .integer(nil), isRequired: false), .init("data", .string),
-                ]), parsesBody: true,
-                others: [
-                    RegionDirectory.redirection, Self.forbidden,
-                    (409, "The offset is not the upload's size."),
-                ], answers: (200, .object([.init("upload", .string), .init("bytes", .integer(nil))])),
-                handle: upload),
+                parameters: [Self.account], body: Self.piece,
+                others: [RegionDirectory.redirection, Self.forbidden, Self.wrongOffset],
+                answers: (200, Self.receipt), handle: { try await upload($0.body, of: try account(of: $0)) }),
+            APIRoute(
+                method: .post, pattern: Self.uploadPattern, access: .write, scope: .run,
+                text: "Upload a piece of a list for a change of this job.", body: Self.piece,
+                others: [Self.forbidden, Self.notFound, Self.wrongOffset], answers: (200, Self.receipt),
+                handle: { call in
+                    try Self.requireRole(of: call.caller)
+                    return try await upload(call.body, of: try await run(of: call).record.account)
+                }),
         ]
     }
 
     private func submit(_ call: APICall) async throws -> APIResponse {
         var order = RunOrder(modules: [NodeJob.moduleName])
         order.account = try account(of: call)
+        order.meta[RunRecord.nameKey] = call.query["name"]
         order.mayShed = !call.caller.accounts.isBound
         order.idempotencyKey = call.query["idempotency_key"]
         if let known = await node.gate.knownRun(order) {
@@ -106,30 +129,48 @@ struct JobRoutes: RouteGroup {
         }
     }
 
-    private func resume(_ call: APICall) async throws -> APIResponse {
+    private func change(_ call: APICall, resumes: Bool) async throws -> APIResponse {
         try Self.requireRole(of: call.caller)
-        let (id, file) = (try call.runID(), Array((try call.body?.json("job") ?? "{}").utf8))
-        let warnings = CallbackSlot<[String]>()
-        try await node.gate.resume(id) { record in
-            guard record.job != nil else { throw NodeError.state("run \(id) has no job") }
-            let accepted = try accept(file, of: call.caller, for: record)
-            record.job = accepted.job
-            warnings.callback = accepted.warnings
+        let (record, earlier) = try await run(of: call)
+        let (id, file) = (record.id, try call.body?.json("job"))
+        let continues = resumes && (record.state.isOver || file == nil)
+        // A run that would refuse the change must get no lists.
+        _ = try continues ? record.resumed { _ in } : record.changed { _ in }
+        let (job, uploads, notes) = try await Self.readers.run {
+            try accept(Array((file ?? "{}").utf8), of: call.caller, for: record, keepsTimeLimit: !continues)
         }
-        return try .json(Accepted(runId: id, warnings: warnings.callback ?? []))
+        let replace: RunChange = { current in
+            guard current.job == earlier else {
+                throw NodeError.state("run \(id) has just been changed by another request: try again")
+            }
+            current.job = job
+        }
+        var warnings = notes
+        if continues {
+            warnings += try await JobMove(node: node).resume(record, changing: replace)
+        } else if let cluster {
+            try await cluster.control.change(id, replace)
+        } else {
+            try await manager.change(id, replace)
+        }
+        await BlockingPool.disk.run { uploads.forEach(JobLists.remove) }
+        return try .json(Accepted(runId: id, warnings: warnings))
     }
 
     /// Checks a job file for a run. If the run has a job already, the file's options change that one.
-    private func accept(_ file: [UInt8], of caller: APICaller, for record: RunRecord) throws
-        -> (job: StoredJob, uploads: [String], warnings: [String])
+    private func accept(
+        _ file: [UInt8], of caller: APICaller, for record: RunRecord, keepsTimeLimit: Bool = false
+    )
+        throws -> (job: StoredJob, uploads: [String], warnings: [String])
     {
-        guard let compiler = NodeJob.compiler.callback else { preconditionFailure("a route without jobs") }
         var configuration = manager.factory.nodeConfiguration(of: record)
         // Another account could write below any other prefix.
         if caller.accounts.isBound {
             configuration.jobs.prefixes.removeAll { !$0.prefix { $0 != "?" }.contains("{account}") }
         }
-        let place = NodeJob.place(of: record, manager.setup, configuration, manager.files)
+        var place = NodeJob.place(of: record, manager.setup, configuration, manager.files)
+        place.hasOlderMembers = cluster?.control.supports(CommandVersion.steering) == false
+        place.keepsTimeLimit = keepsTimeLimit
         do {
             return try compiler.accept(file, over: record.job, in: place)
         } catch let refusal as JobRefusal {
@@ -137,10 +178,8 @@ struct JobRoutes: RouteGroup {
         }
     }
 
-    private func upload(_ call: APICall) async throws -> APIResponse {
-        let account = try account(of: call)
-        _ = try APIBody(call.upload, known: ["upload", "offset", "data"])
-        guard let piece = try? JSONDecoder().decode(Piece.self, from: Data(call.upload)),
+    private func upload(_ body: APIBody?, of account: String) async throws -> APIResponse {
+        guard let piece = try? JSONDecoder().decode(Piece.self, from: Data(body?.bytes ?? [])),
             let upload = piece.upload.map(UUIDv7.init) ?? Self.identifiers.next(),
             (0...(1 << 50)).contains(piece.offset ?? 0)
         else {
@@ -153,6 +192,23 @@ struct JobRoutes: RouteGroup {
                 Array(piece.data), at: piece.offset ?? 0, to: upload, of: account, bytesMax: most)
         }
         return try .json(Receipt(upload: upload.description, bytes: bytes))
+    }
+
+    private var compiler: any JobCompiler {
+        guard let compiler = NodeJob.compiler.callback else { preconditionFailure("a route without jobs") }
+        return compiler
+    }
+
+    /// The record and the job of the call's run. A node's own record is newer than the cluster's.
+    private func run(of call: APICall) async throws -> (record: RunRecord, job: StoredJob) {
+        let id = try call.runID()
+        let known = try cluster?.control.known(id)
+        let isOwn = known.map { $0.run.isOnOneNode && $0.run.owner == cluster?.raft.status.memberID } ?? true
+        guard let record = try await (isOwn ? manager.record(id) : nil) ?? known?.record else {
+            throw NodeError.noRun(id)
+        }
+        guard let job = record.job else { throw NodeError.state("run \(id) has no job") }
+        return (record, job)
     }
 
     /// Errors: 403 unless the key may submit jobs, and as `NodeContext.account`.

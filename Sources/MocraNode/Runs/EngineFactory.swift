@@ -139,9 +139,13 @@ final class EngineFactory: Sendable {
         if record.scrapeJob != nil || record.job != nil {
             options.sharedDelayMs = nodeConfiguration(of: record).politeness.delayMs
         }
-        if record.shards == nil { options.maxTimeMs = job(of: record)?.settings.maxTimeMs }
+        if record.shards == nil, let limitMs = job(of: record)?.settings.maxTimeMs {
+            options.maxTimeMs = max(0, limitMs - (record.usedMs ?? 0))
+        }
+        options.seedRevision = record.job?.seedRevision
         options.paces = paces
-        options.onUploadTrouble = { [log, id = record.id] in
+        options.onUploadTrouble = { [log, pulse, id = record.id] in
+            pulse.sink(NodePulse.savedFiles, of: id, error: $0)
             log.warning("run \(id): \($0 ?? "uploads have resumed")")
         }
         options.cache = sharedCache.scoped(to: record.account, limits: setup.configuration.limits.accounts)
@@ -311,6 +315,8 @@ final class EngineFactory: Sendable {
             return createdMs <= time.milliseconds || record.createdAt <= time.description ? restore : nil
         }
         (context.isSharded, context.isStream) = (record.shards != nil, record.isStream == true)
+        context.continuesUnsharded = record.job?.files.contains(MovedCrawl.runFileName) == true
+        pulse.sink(NodePulse.savedFiles, of: record.id, error: nil)
         context.uploadsLeftovers = context.isSharded && record.state == .cancelled
         // CSV columns follow the order in which the modules are declared.
         let modules =
@@ -329,7 +335,8 @@ final class EngineFactory: Sendable {
             guard takesItems || used.name == resultSink else { return nil }
             guard used.sink.uploads || !onlyUploads else { return nil }
             context.index = index
-            let hasIDs = record.shards != nil || context.isInCluster && used.sink.uploads
+            context.addsIDs = outputs?.hasRowIDs == true && used.sink.takesRowIDs
+            let hasIDs = record.shards != nil || context.isInCluster && used.sink.uploads || context.addsIDs
             let fields =
                 (takesItems ? modules.map(\.itemFields) : [])
                 + (used.name == resultSink ? [StreamTask.resultFields] : [])
@@ -341,8 +348,9 @@ final class EngineFactory: Sendable {
                 context.columns = outputs.hasChosenColumns ? .only(columns) : CSVColumns(declared: [columns])
                 context.fieldTypes = outputs.fieldTypes
             }
+            pulse.sink(used.name, of: record.id, error: nil)
             context.reportTrouble = { [log, pulse, name = used.name] reason in
-                pulse.sink(name, of: record.id, isFailing: reason != nil)
+                pulse.sink(name, of: record.id, error: reason)
                 log.warning("run \(record.id): \(reason ?? "item delivery has resumed")")
             }
             return (used.name, try used.sink.open(context))

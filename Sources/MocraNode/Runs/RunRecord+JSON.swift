@@ -19,6 +19,7 @@ extension RunRecord {
         if let isCancelled { writer.field("is_cancelled", isCancelled) }
         if let isCancelling { writer.field("is_cancelling", isCancelling) }
         if let isInPostProcess { writer.field("is_in_post_process", isInPostProcess) }
+        if let isStopped { writer.field("is_stopped", isStopped) }
         if let isStream { writer.field("is_stream", isStream) }
         if let job { try writer.encode("job", job) }
         writer.map("meta", meta) { $0.string($1) }
@@ -36,6 +37,7 @@ extension RunRecord {
         writer.field("state", state.rawValue)
         if let task { try writer.encode("task", task) }
         if let traceparent { writer.field("traceparent", traceparent) }
+        if let usedMs { writer.field("used_ms", usedMs) }
         writer.endObject()
         return writer.bytes
     }
@@ -44,7 +46,9 @@ extension RunRecord {
 extension RunFigures {
     fileprivate func write(to writer: inout JSONWriter) throws {
         writer.beginObject()
+        if let activity { try writer.encode("activity", activity) }
         if let backlog { try writer.encode("backlog", backlog) }
+        if let bottleneck { writer.field("bottleneck", bottleneck) }
         writer.field("bytes", bytes)
         if let changes { try writer.encode("changes", changes) }
         if let duplicates { writer.field("duplicates", duplicates) }

@@ -45,6 +45,12 @@ extension RunProgress {
         ledger.duplicates = figures.duplicates ?? 0
         counters.wireBytes = figures.wireBytes ?? 0
         changes = figures.changes
+        inFlight = figures.activity?.inFlight ?? 0
+        nextMs = figures.activity?.nextMs
+        trouble = figures.activity?.trouble
+        bottlenecks = BottleneckHistory(
+            current: Bottleneck(named: figures.activity?.bottleneck),
+            main: Bottleneck(named: figures.bottleneck))
         for warning in figures.warnings ?? [] { add(warning) }
         notices = figures.notices.map { text in
             var parts = text.split(separator: ": ", omittingEmptySubsequences: false)[...]

@@ -13,7 +13,7 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
         case completed
         /// It has used up a budget or reached an error limit.
         case limited
-        /// A module ended it.
+        /// A module or an operator ended it.
         case stopped
         case failed
         case cancelled
@@ -56,8 +56,12 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     var isCancelling: Bool?
     /// A coordinator of its shards has called `postProcess`, and the run has not ended since.
     var isInPostProcess: Bool?
+    /// Set from an operator's request to stop the run until it resumes. Retention keeps such a run.
+    var isStopped: Bool?
     /// Set for the standing run of a task stream.
     var isStream: Bool?
+    /// How much of its time limit a job has used. Nil once the run has ended.
+    var usedMs: Int?
     /// The `/config` entries that applied at its last start, such as `modules/books@3`.
     public var settings: [String]?
     public var deadLetters = 0
@@ -76,6 +80,11 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     var job: StoredJob?
 
     var identifier: RunIdentifier? { UUIDv7(id).map { RunIdentifier(high: $0.high, low: $0.low) } }
+
+    /// The name that the user has given its job.
+    var name: String? { job == nil ? nil : meta[Self.nameKey] }
+
+    static let nameKey: String = "name"
 
     /// Creates the record of a newly dispatched run.
     public init(id: String, modules: [String], origin: Origin, createdAt: WallClockInstant) {
@@ -125,6 +134,10 @@ public struct RunFigures: Codable, Sendable, Equatable {
     public var changes: ChangeCounts?
     /// Set for the standing run of a task stream.
     var backlog: StreamBacklog?
+    /// The name of the `Bottleneck` that has held the run back for longest.
+    var bottleneck: String?
+    /// Set while the run has engines.
+    var activity: RunActivity?
 
     /// Creates figures that are all zero.
     public init() {}
@@ -133,9 +146,12 @@ public struct RunFigures: Codable, Sendable, Equatable {
     func following(_ earlier: RunFigures) -> RunFigures {
         var figures = self
         figures.durationMs += earlier.durationMs
-        let old = earlier.notices.filter { !notices.contains($0) }
-        figures.notices = Array((notices + old).prefix(Self.noticesMax))
+        figures.add(earlier.notices)
         return figures
+    }
+
+    mutating func add(_ others: [String]) {
+        notices = Array((notices + others.filter { !notices.contains($0) }).prefix(Self.noticesMax))
     }
 
     private static let noticesMax = 40
@@ -162,6 +178,7 @@ public struct RunFigures: Codable, Sendable, Equatable {
             filtered: counts.filtered, dead: counts.dead)
         suspended = progress.suspended
         (changes, backlog) = (progress.changes, progress.backlog)
+        bottleneck = progress.bottlenecks.main.map { "\($0)" }
         warnings = progress.warnings.isEmpty ? nil : progress.warnings
         notices = progress.notices.map { notice in
             (notice.url.isEmpty ? "" : notice.url + ": ") + "\(notice.kind): \(notice.message)"

@@ -52,8 +52,10 @@ package struct RunRecords: Sendable {
     /// As `write`, without waiting.
     func submit(_ record: RunRecord) { writer.write(record.id, encoding(record), then: report) }
 
-    /// Removes a run with its rows and its directory, without waiting.
-    func remove(_ id: String) { writer.remove(id, then: report) }
+    /// As `RunRecordWriter.remove`, without waiting.
+    func remove(_ id: String, keepsFiles: Bool = false) {
+        writer.remove(id, keepsFiles: keepsFiles, then: report)
+    }
 
     /// Returns once all earlier changes have succeeded or failed.
     func flush() async { await writer.flush() }

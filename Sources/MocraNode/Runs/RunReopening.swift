@@ -1,7 +1,8 @@
-// How a run that is not running gets more work.
+// How an operator stops a run, changes it, or gives it more work.
 
 import Logging
 import MocraEngine
+import MocraFastPath
 
 /// Changes the record of a run that is about to resume. An error refuses the resume.
 typealias RunChange = @Sendable (inout RunRecord) throws -> Void
@@ -13,14 +14,61 @@ extension RunRecord {
             throw NodeError.state("run \(id) was cancelled and cannot be resumed")
         }
         guard state.isOver else { throw NodeError.state("run \(id) is \(state): only an ended run resumes") }
-        guard scrapeJob == nil, isStream != true else {
-            throw NodeError.state("run \(id) belongs to a stream or the scrape API, and cannot be resumed")
-        }
+        try checkResumable()
         var record = self
         try change(&record)
         record.state = .queued
         record.reason = nil
+        record.isStopped = nil
         return record
+    }
+
+    /// The record with another job, in the same state.
+    func changed(_ change: RunChange) throws -> RunRecord {
+        guard state != .cancelled, isCancelled != true else {
+            throw NodeError.state("run \(id) was cancelled")
+        }
+        guard state.isOver || isStopped != true else {
+            throw NodeError.state("run \(id) is stopping: try again once it has stopped")
+        }
+        var record = self
+        try change(&record)
+        return record
+    }
+
+    /// Whether retention must leave the run alone.
+    var isKept: Bool { state == .stopped && isStopped == true }
+
+    /// The record of a queued run that an operator has stopped.
+    func stopped(at now: WallClockInstant) -> RunRecord {
+        var record = self
+        record.state = .stopped
+        record.isStopped = true
+        record.reason = nil
+        record.markEnded(at: now)
+        return record
+    }
+
+    /// Call it once `state` is final.
+    mutating func markEnded(at now: WallClockInstant) {
+        endedAt = now.description
+        isCancelling = nil
+        usedMs = nil
+        figures.activity = nil
+        if state != .stopped { isStopped = nil }
+    }
+
+    func checkStoppable() throws(NodeError) {
+        guard !state.isOver, isCancelled != true else {
+            throw .state("run \(id) is already \(state.isOver ? state : .cancelled)")
+        }
+        try checkResumable()
+    }
+
+    private func checkResumable() throws(NodeError) {
+        guard scrapeJob == nil, isStream != true else {
+            throw .state("run \(id) belongs to a stream or the scrape API, and cannot be resumed")
+        }
     }
 }
 
@@ -41,6 +89,18 @@ extension RunManager {
         log.about(record).info("run \(id) queued again")
     }
 
+    /// Gives a run another job. If it is running, its engine stops and starts again.
+    func change(_ id: String, _ change: RunChange) async throws {
+        try RunRetention.recall([id], on: self)
+        guard let record = try table.runs[id]?.changed(change) else { throw NodeError.noRun(id) }
+        table.change(id, job: record.job)
+        engines[id]?.stop()
+        retention.recordChanged(id)
+        grants?.recordChanged(id)
+        try await records.write(record)
+        log.about(record).info("run \(id) changed")
+    }
+
     /// Passes the directory of a run that is not running to `body`. The run does not start meanwhile.
     /// `body` returns whether it has added work. Set `goesOn` if it may add any. A cancelled run then throws.
     func withDirectory<Value: Sendable>(
@@ -58,6 +118,7 @@ extension RunManager {
         let result: Result<Value, any Error>
         do {
             record.state = .queued
+            record.isStopped = nil
             if goesOn { try await records.write(record) }
             let (value, more) = try await body(files.directory(of: id))
             (result, hasMore) = (.success(value), more)

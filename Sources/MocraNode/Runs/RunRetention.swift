@@ -139,10 +139,10 @@ struct RunRetention {
 }
 
 extension RunManager {
-    /// Removes a run that the table has forgotten, with its rows and its directory.
-    func remove(_ id: String) {
+    /// Removes a run that the table has forgotten, with its rows. `keepsFiles` leaves its directory.
+    func remove(_ id: String, keepsFiles: Bool = false) {
         retention.forget(id)
-        records.remove(id)
+        records.remove(id, keepsFiles: keepsFiles)
     }
 
     func dropUnusedBreakers() {

@@ -79,6 +79,8 @@ struct RunTableMachine: Sendable {
     private var dropped: RunRecord?
     /// Runs that were told to stop and will be queued again, even if their pause has ended since.
     private var resting: Set<String> = []
+    /// Running runs whose job has changed since their engines began. They are queued again.
+    private var changed: Set<String> = []
     /// No run starts before this time, after an error of this machine.
     private var restsUntil: WallClockInstant?
     /// Until when each standing run that has failed waits, before it resumes.
@@ -148,10 +150,11 @@ struct RunTableMachine: Sendable {
         return record.modules.map(PauseScope.module).first { paused.contains($0) }
     }
 
-    /// Whether a running run must stop, because it was cancelled or paused.
+    /// Whether a running run must stop, because it was cancelled, stopped, changed or paused.
     func isToRest(_ id: String) -> Bool {
         guard let record = runs[id] else { return true }
-        return record.isCancelled == true || pause(of: record) != nil
+        return record.isCancelled == true || record.isStopped == true || changed.contains(id)
+            || pause(of: record) != nil
     }
 
     /// The modules of a run whose own queue is full.
@@ -350,7 +353,10 @@ struct RunTableMachine: Sendable {
     mutating func ended(
         _ id: String, _ end: End, _ figures: RunFigures?, isStopping: Bool, at now: WallClockInstant
     ) {
-        defer { resting.remove(id) }
+        defer {
+            resting.remove(id)
+            changed.remove(id)
+        }
         guard let record = record(of: id, after: end, figures, isStopping: isStopping, at: now) else {
             return
         }
@@ -374,16 +380,21 @@ struct RunTableMachine: Sendable {
         let isCancelled = record.isCancelled == true
         record.isCancelled = nil
         if let figures { record.figures = figures.following(record.figures) }
+        let isStopped = record.isStopped == true
         switch end {
-        case .outcome(.completed): record.state = record.isCancelling == true ? .cancelled : .completed
+        case .outcome where changed.contains(id) && !isCancelled && !isStopped:
+            record.state = .queued
+            return record
+        case .outcome(.completed) where !changed.contains(id):
+            record.state = record.isCancelling == true ? .cancelled : .completed
         case .outcome(.suspended): record.state = .suspended
         case .outcome(.limited(let limit)):
             record.state = .limited
             record.reason = limit.rawValue
-        case .outcome(.stopped), .outcome(.cancelled):
+        case .outcome(.stopped), .outcome(.cancelled), .outcome(.completed):
             if isCancelled {
                 record.state = .cancelled
-            } else if isStopping || resting.contains(id) || pause(of: record) != nil {
+            } else if !isStopped, isStopping || resting.contains(id) || pause(of: record) != nil {
                 record.state = .queued
                 return record
             } else {
@@ -394,11 +405,11 @@ struct RunTableMachine: Sendable {
             record.reason = reason
         case .waits(let reason):
             record.reason = reason
-            guard isCancelled else {
+            guard isCancelled || isStopped else {
                 record.state = .queued
                 return record
             }
-            record.state = .cancelled
+            record.state = isCancelled ? .cancelled : .stopped
         }
         if record.isStream == true, record.state != .completed, record.state != .cancelled {
             // Its tasks are stored and acknowledged, so only an operator may give them up.
@@ -407,8 +418,20 @@ struct RunTableMachine: Sendable {
             )
             guard isCancelled else { return record }
         }
-        (record.endedAt, record.isCancelling) = (now.description, nil)
+        record.markEnded(at: now)
         return record
+    }
+
+    /// Stops a queued run. A running one stops once the caller has stopped its engine.
+    mutating func stop(_ id: String, at now: WallClockInstant) {
+        runs[id]?.isStopped = true
+        if let record = runs[id], record.state == .queued { put(record.stopped(at: now)) }
+    }
+
+    /// Replaces a run's job. If the run is running, the caller must stop its engine.
+    mutating func change(_ id: String, job: StoredJob?) {
+        runs[id]?.job = job
+        if running.contains(id) { changed.insert(id) }
     }
 
     /// Pauses a scope. Returns the running runs that must stop.
@@ -477,7 +500,7 @@ struct RunTableMachine: Sendable {
     mutating func release(_ id: String, hasMore: Bool) {
         held.remove(id)
         guard var record = runs[id] else { return }
-        if hasMore, record.state != .cancelled { record.state = .queued }
+        if hasMore, record.state != .cancelled { (record.state, record.isStopped) = (.queued, nil) }
         put(record)
     }
 
@@ -494,6 +517,8 @@ struct RunTableMachine: Sendable {
     mutating func put(_ record: RunRecord) { replace(record.id, with: record) }
 
     mutating func note(_ id: String, deadLetters: Int) { runs[id]?.deadLetters = deadLetters }
+
+    mutating func note(_ id: String, usedMs: Int) { runs[id]?.usedMs = usedMs }
 
     mutating func note(_ id: String, settings: [String]) { runs[id]?.settings = settings }
 
@@ -515,7 +540,8 @@ struct RunTableMachine: Sendable {
     // MARK: Indexes
 
     private static func droppableEnd(of record: RunRecord) -> String? {
-        record.state.isOver && record.state != .suspended ? record.endedAt ?? record.createdAt : nil
+        record.state.isOver && record.state != .suspended && !record.isKept
+            ? record.endedAt ?? record.createdAt : nil
     }
 
     private mutating func replace(_ id: String, with record: RunRecord?) {

@@ -22,7 +22,7 @@ actor OpenShard {
         /// The latest request that set its page ceiling.
         var budget: ShardPoll.Budget?
         var end: PartEnd?
-        /// `ControlRun.resumes`. An `end` from before the latest resume no longer applies.
+        /// `ControlRun.resumes`. An `end` or an engine from before the latest resume no longer applies.
         var resumes: Int?
         var problem: String?
         var changedModules: [String: Int]?
@@ -113,7 +113,7 @@ actor OpenShard {
         guard !forgotten.isEmpty, (try? await context.client.raft.readBarrier()) != nil else { return }
         for id in forgotten where parts[id] == nil && replica.read({ $0.runs[id] == nil }) {
             // A failed commit closes the shard, whose next owner tries again.
-            try? await store.remove(run: id)
+            if let prefix = try? await store.remove(run: id) { context.reclaimer?.reclaim(prefix) }
         }
         store.shrinkJournal()
     }
@@ -128,7 +128,10 @@ actor OpenShard {
             parts[id] = part.session != nil || part.holds > 0 || run?.phase == .active ? part : nil
             return
         }
-        if exchange(&part.resumes, with: run.resumes) != run.resumes { part.end = nil }
+        if exchange(&part.resumes, with: run.resumes) != run.resumes {
+            part.end = nil
+            part.session?.value.stop(.pause)
+        }
         let isPaused =
             ControlMachine.pause(of: run, among: paused) != nil || context.isPaused.load(ordering: .relaxed)
         if let session = part.session?.value {
@@ -175,7 +178,8 @@ actor OpenShard {
             sendsVotes: run.commandVersion ?? 0 >= CommandVersion.votes, linkBase: store.linkBase)
         let lost = writers.interruptions(of: run.id).last(where: \.writer.hasItemFiles)
         let session = PartSession(
-            plan, share, context.partOutput(of: run, plan.record), context, lostUntilMs: lost?.atMs)
+            plan, share, context.partOutput(of: run, plan.record), context, resumes: run.resumes,
+            lostUntilMs: lost?.atMs)
         let task = Task {
             ended(session, of: run.id, await session.run(in: store, lease: lease, hosts: hosts, isNew: isNew))
         }
@@ -203,6 +207,8 @@ actor OpenShard {
             return
         }
         switch result.end {
+        // A limit of the earlier job says nothing about the changed one.
+        case .outcome where session.resumes != part.resumes: part.isClosed = false
         case .outcome(.limited(let limit)):
             (part.end, part.isClosed) = (PartEnd(state: .limited, reason: limit.rawValue), true)
         case .outcome(.stopped) where session.stop == nil:
@@ -384,6 +390,7 @@ actor OpenShard {
             budget.ceilings.indices.contains(index)
         else { return }
         parts[id]?.budget = budget
+        guard budget.ceilings[index] != PageBudgetMachine.unchanged else { return }
         parts[id]?.engine?.setPageCeiling(budget.ceilings[index])
     }
 

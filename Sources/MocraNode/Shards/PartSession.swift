@@ -29,6 +29,8 @@ final class PartSession: Sendable {
     let part: RunPart
     /// Nil if the run's journals cannot record its pages' output.
     let output: PartOutput?
+    /// `ControlRun.resumes` at its start.
+    let resumes: Int?
     private let plan: SharedRunPlan
     private let context: ShardContext
     /// As `HistoryOptions.lostUntilMs`.
@@ -40,8 +42,9 @@ final class PartSession: Sendable {
 
     init(
         _ plan: SharedRunPlan, _ part: RunPart, _ output: PartOutput?, _ context: ShardContext,
-        lostUntilMs: Int64?
+        resumes: Int?, lostUntilMs: Int64?
     ) {
+        self.resumes = resumes
         self.plan = plan
         self.output = output
         self.part = part
@@ -59,7 +62,7 @@ final class PartSession: Sendable {
     /// The part's totals at the node's last metrics sample. Nil before the first.
     var totals: PartTotals? {
         guard let run = context.manager.pulse.sample(key), run.progress.elapsedMs > 0 else { return nil }
-        return totals(run.progress, deadLetters: run.deadLetters)
+        return totals(RunFigures(run), deadLetters: run.deadLetters)
     }
 
     func stop(_ reason: Stop) {
@@ -95,9 +98,11 @@ final class PartSession: Sendable {
         let outputs = await context.outputs.acquire(record)
         var (end, progress): (RunTableMachine.End, RunProgress?)
         var hasSinkFailed = true
+        var receipts: [UploadReceipts] = []
         do {
             let sinks = try await outputs.value.makeShares()
             hasSinkFailed = false
+            receipts = sinks.compactMap { ($0 as? SinkShare)?.receipts }
             let uploads = sinks.contains { $0 is any UploadingSink || ($0 as? SinkShare)?.receipts != nil }
             hasUploads.store(uploads, ordering: .relaxed)
             context.copyOverrides()
@@ -137,12 +142,14 @@ final class PartSession: Sendable {
         }
         context.courier.remove(part)
         manager.pulse.ended(key, progress)
+        // The journal delivers these items again, unless the run is cancelled.
+        for each in receipts where stop != .cancelRun && each.discardPendingParts() { hasSinkFailed = true }
         let closing = await context.outputs.release(outputs, of: record.id, hasFailed: hasSinkFailed)
         if let error = closing.error, case .outcome(let outcome) = end, outcome != .cancelled {
             end = .waits("\(error)")
         }
         let letters = isNew && progress?.hasFailures == false ? 0 : store.deadLetterCount(of: record.id) ?? 0
-        var result = Result(end: end, totals: progress.map { totals($0, deadLetters: letters) })
+        var result = Result(end: end, totals: progress.map { totals(RunFigures($0), deadLetters: letters) })
         result.totals?.add(closing.warnings)
         if let error = closing.error, stop ?? .pause >= .cancel {
             let notice = "some output may not be delivered yet: \(error)"
@@ -152,11 +159,15 @@ final class PartSession: Sendable {
         return result
     }
 
-    private func totals(_ progress: RunProgress, deadLetters: Int) -> PartTotals {
-        var figures = RunFigures(progress)
+    private func totals(_ all: RunFigures, deadLetters: Int) -> PartTotals {
+        var figures = all
         figures.ledger.inTransit = part.outbox?.inTransit
         // Only a job's summary needs these, and they would add JSON to every report.
-        if plan.record.job == nil { (figures.wireBytes, figures.duplicates) = (nil, nil) }
+        if plan.record.job == nil {
+            (figures.wireBytes, figures.duplicates) = (nil, nil)
+            figures.bottleneck = nil
+            if figures.activity?.fault == nil { figures.activity = nil }
+        }
         return PartTotals(figures: figures, deadLetters: deadLetters)
     }
 }

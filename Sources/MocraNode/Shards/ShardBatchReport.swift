@@ -74,6 +74,8 @@ private struct Remarks: Codable, Equatable {
     var interruptedWriters: [OutputWriter]?
     var wireBytes: Int?
     var duplicates: Int?
+    var bottleneck: String?
+    var activity: RunActivity?
 }
 
 extension RowWriter {
@@ -116,7 +118,8 @@ extension RowWriter {
             warnings: part.totals?.figures.warnings, changes: part.totals?.figures.changes,
             backlog: part.totals?.figures.backlog, sweepResult: part.sweepResult,
             interruptedWriters: part.interruptedWriters, wireBytes: part.totals?.figures.wireBytes,
-            duplicates: part.totals?.figures.duplicates)
+            duplicates: part.totals?.figures.duplicates, bottleneck: part.totals?.figures.bottleneck,
+            activity: part.totals?.figures.activity)
         blob(remarks == Remarks() ? [] : Array(try JSONEncoder().encode(remarks)))
     }
 
@@ -177,6 +180,8 @@ extension RowReader {
         part.totals?.figures.backlog = remarks.backlog
         part.totals?.figures.wireBytes = remarks.wireBytes
         part.totals?.figures.duplicates = remarks.duplicates
+        part.totals?.figures.bottleneck = remarks.bottleneck
+        part.totals?.figures.activity = remarks.activity
         (part.sweepResult, part.interruptedWriters) = (remarks.sweepResult, remarks.interruptedWriters)
         return part
     }

@@ -14,6 +14,7 @@ final class ShardContext: Sendable {
     let lease: NodeLease
     /// The node's copies of shards.
     let cache: any Store
+    let reclaimer: SpaceReclaimer?
     let broker: JournalBroker
     let probe: BrokerProbe
     let outputs: ShardOutputs
@@ -56,6 +57,7 @@ final class ShardContext: Sendable {
         } catch {
             throw .store(error)
         }
+        reclaimer = (cache as? RocksDBStore).map(SpaceReclaimer.init)
         count = configuration.raft.shards
         self.client = client
         self.manager = manager

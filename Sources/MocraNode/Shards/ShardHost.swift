@@ -22,9 +22,11 @@ actor ShardHost {
     /// When each node's latest lease renewal was first seen here.
     private var renewals: [MemberID: (count: UInt64, seenAt: LoopInstant)] = [:]
     private var cleanupAt: LoopInstant = .now()
+    private var heirs: ShardHeirs
 
     init(_ context: ShardContext) {
         self.context = context
+        heirs = ShardHeirs(context)
         runners = (0..<context.count).map { ShardRunner($0, context) }
     }
 
@@ -83,6 +85,7 @@ actor ShardHost {
         try? await BlockingCall.complete { [context] () throws(StoreError) in
             try ShardCopy.endSession(in: context.cache)
         }
+        await context.reclaimer?.stop()
         context.cache.close()
     }
 
@@ -98,9 +101,10 @@ actor ShardHost {
         coordinate(active.filter { $0.owner == member })
         let ids = active.map(\.id)
         context.forgetPlans { id in context.client.replica.read { $0.runs[id]?.phase != .active } }
-        let inherited = shardsToInherit(as: member)
+        let (inherited, hasRoom) = (shardsToInherit(as: member), heirs.hasRoom())
         for (index, runner) in runners.enumerated() {
-            await runner.tick(as: member, activeRuns: ids, isHeir: inherited.contains(index))
+            await runner.tick(
+                as: member, activeRuns: ids, isHeir: inherited.contains(index), hasRoomToFollow: hasRoom)
         }
         await context.shares.update(as: member, active: active, busy: context.courier.busyRuns)
         guard cleanupAt <= .now() else { return }
@@ -118,7 +122,9 @@ actor ShardHost {
             // Clusters of the first version need a command for each shard.
             guard context.tracksEpochs || rounds.isMultiple(of: 15) else { continue }
             guard let shards = context.table?.shards else { continue }
-            let changed = await openShards.map(\.progress).filter {
+            let open = await openShards
+            await heirs.appoint(for: open)
+            let changed = open.map(\.progress).filter {
                 let known = shards[$0.shard].history
                 return known.sequence != $0.sequence || context.tracksEpochs && known.epoch != $0.epoch
             }

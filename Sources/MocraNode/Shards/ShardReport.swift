@@ -82,7 +82,6 @@ struct PartTotals: Codable, Sendable, Equatable {
         \.pages, \.requests, \.retries, \.items, \.bytes, \.suspended, \.ledger.discovered, \.ledger.done,
         \.ledger.queued, \.ledger.leased, \.ledger.filtered, \.ledger.dead,
     ]
-    private static let noticesMax: Int = 40
 
     var figures: RunFigures = RunFigures()
     var deadLetters: Int = 0
@@ -99,7 +98,11 @@ struct PartTotals: Codable, Sendable, Equatable {
         figures.statusClasses.merge(other.figures.statusClasses, uniquingKeysWith: +)
         figures.errors.merge(other.figures.errors, uniquingKeysWith: +)
         figures.skipped.merge(other.figures.skipped, uniquingKeysWith: +)
-        figures.notices = Array((figures.notices + other.figures.notices).prefix(Self.noticesMax))
+        figures.add(other.figures.notices)
+        figures.bottleneck = figures.bottleneck ?? other.figures.bottleneck
+        if let activity = other.figures.activity, figures.activity?.add(activity) == nil {
+            figures.activity = activity
+        }
         add(other.figures.warnings ?? [])
         figures.backlog = other.figures.backlog?.adding(figures.backlog) ?? figures.backlog
         if let changes = other.figures.changes, figures.changes?.add(changes) == nil {

@@ -28,6 +28,8 @@ actor ShardRunner {
     private static let resumeMs: Int = 5_000
     /// How long the copy of a shard that moved away is kept, in case the shard returns.
     private static let cacheMs: Int = 600_000
+    /// The pause between the replays of a node that follows a healthy owner.
+    private static let standbyMs: Int = 3_000
     /// How long a commit may wait for the broker before the shard stops fetching.
     private static let stallMs: Int = 3_000
 
@@ -50,6 +52,8 @@ actor ShardRunner {
     private var retryMs: Int = ShardRunner.backoffMs.lowerBound
     private var wasOwner: Bool = false
     private var wasFollower: Bool = false
+    /// Whether this node was about to get the shard.
+    private var wasNext: Bool = false
     /// Since when another node has been catching up.
     private var followedSince: LoopInstant?
     /// Since when the successor has been ready.
@@ -112,13 +116,16 @@ actor ShardRunner {
     /// Starts the step that the control state asks for. It never waits for the broker or for other nodes.
     ///
     /// - Parameter isHeir: The owner seems lost, and this node would get the shard.
-    func tick(as member: MemberID, activeRuns: [String], isHeir: Bool) async {
+    /// - Parameter hasRoomToFollow: Whether this node follows a healthy owner that has asked for it.
+    func tick(as member: MemberID, activeRuns: [String], isHeir: Bool, hasRoomToFollow: Bool) async {
         // Read before the table, so that the table is at least as new as the renewal that set this deadline.
         let deadline = context.lease.validUntil
         guard !isStopped, let table = context.table else { return }
         let state = table.shards[index]
         let isOwner = state.owner == member
-        let isFollower = state.successor == member || isHeir
+        let isNext = state.successor == member || isHeir
+        let isFollower = isNext || state.heir == member && hasRoomToFollow
+        if exchange(&wasNext, with: isNext) != isNext, isNext { retryAt = .now() }
         // A successor needs the whole journal, so check it for truncation now.
         if state.successor != nil, followedSince == nil { upkeepAt = .now() }
         (wasFollower, followedSince) = (isFollower, state.successor == nil ? nil : followedSince ?? .now())
@@ -158,7 +165,7 @@ actor ShardRunner {
                 begin { try await $0.follow(as: member, table, activeRuns: activeRuns) }
             } else if state.epoch != nil {
                 // Until another node has opened the shard, this copy may be the only complete one.
-                discardUnusedCopy()
+                discardCopy(unusedForMs: state.heir == member ? 0 : Self.cacheMs)
             }
         }
     }
@@ -312,7 +319,7 @@ actor ShardRunner {
 
     private func follow(as member: MemberID, _ table: ShardTable, activeRuns: [String]) async throws {
         _ = try await catchUp(table, isFollower: true)
-        if !wasOwner { retryAt = LoopInstant.now().advanced(byMs: 1_000) }
+        if !wasOwner { retryAt = LoopInstant.now().advanced(byMs: wasNext ? 1_000 : Self.standbyMs) }
         guard table.shards[index].successor == member, !table.shards[index].isSuccessorReady else { return }
         robots = await ShardPeers(client: context.client).robots(of: index, runs: activeRuns)
         // The first pass may have taken long, and the shard pauses for whatever is left to read.
@@ -406,11 +413,11 @@ actor ShardRunner {
             """)
     }
 
-    private func discardUnusedCopy() {
-        guard let since = usedAt, since.milliseconds(to: .now()) > Self.cacheMs else { return }
+    private func discardCopy(unusedForMs keptMs: Int) {
+        guard let since = usedAt, since.milliseconds(to: .now()) > keptMs else { return }
         usedAt = nil
         do throws(StoreError) {
-            try ShardJournal.discard(shard: index, in: context.cache)
+            try ShardJournal.discard(shard: index, in: context.cache, context.reclaimer)
         } catch {
             context.fail(.store(error))
         }

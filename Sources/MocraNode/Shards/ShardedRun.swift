@@ -34,6 +34,7 @@ struct ShardedRun {
     private var end: PartEnd?
     private var cancelledAt: LoopInstant?
     private let startedAt: LoopInstant = .now()
+    private var polledAt: LoopInstant = .now()
     private let earlierMs: Int
 
     /// Nil if the run's record cannot be decoded.
@@ -47,6 +48,7 @@ struct ShardedRun {
         record.starts += 1
         // The hook must see the work that an operator added while it ran.
         if run.isReopened == true { record.isInPostProcess = nil }
+        record.isStopped = nil
         self.context = context
         member = owner
         self.epoch = epoch
@@ -94,8 +96,8 @@ struct ShardedRun {
         record.state = end.state
         record.reason = end.reason
         record.isCancelled = nil
-        (record.isInPostProcess, record.isCancelling) = (nil, nil)
-        record.endedAt = WallClockInstant.now().description
+        record.isInPostProcess = nil
+        record.markEnded(at: .now())
         guard await insist(on: ControlRun.Phase(end.state)) else { return }
         if end.state == .failed { context.runCounts.runFailed() }
         let figures = record.figures
@@ -157,6 +159,10 @@ struct ShardedRun {
         if let cancellation = context.client.replica.read({ $0.runs[id]?.cancellation }), cancelledAt == nil {
             (end, cancelledAt) = (PartEnd(state: .cancelled, reason: cancellation.reason), .now())
         }
+        if end == nil, context.client.replica.read({ $0.runs[id]?.isStopping }) == true {
+            end = PartEnd(state: .stopped)
+            record.isStopped = true
+        }
         if termination.step == .close, sweep.begin() {
             termination = RunTerminationMachine(home: ShardMap.home(ofRun: id, count: context.count))
         }
@@ -169,11 +175,13 @@ struct ShardedRun {
         let poll = ShardPoll(
             run: id, step: step, budget: budget, sweep: end == nil ? sweep.order : nil,
             wantsTotals: wantsTotals,
-            isInEveryShard: record.job?.files.contains(MovedCrawl.fileName) == true ? true : nil)
+            isInEveryShard: record.job?.movedCrawl == nil ? nil : true)
         guard let reports = await context.poller.poll(poll, afterMs: waitMs), reports.count == context.count
         else { return false }
         let (run, paused) = context.client.replica.read { ($0.runs[id], $0.paused) }
         record.state = run.flatMap { ControlMachine.pause(of: $0, among: paused) } == nil ? .running : .queued
+        let roundMs = exchange(&polledAt, with: .now()).milliseconds(to: .now())
+        if maxTimeMs != nil, record.state == .running { record.usedMs = (record.usedMs ?? 0) + roundMs }
         if wantsTotals { addTotals(of: reports) }
         let parts = reports.map { $0.isOpen ? $0.part : nil }
         missingOutput.observe(parts)
@@ -211,7 +219,7 @@ struct ShardedRun {
         if pages?.isUsed == true, !round.contains(where: { $0?.isActive == true }) {
             return PartEnd(state: .limited, reason: RunOutcome.Limit.maxPages.rawValue)
         }
-        if let maxTimeMs, startedAt.milliseconds(to: .now()) >= maxTimeMs {
+        if let maxTimeMs, record.usedMs ?? 0 >= maxTimeMs {
             return PartEnd(state: .limited, reason: RunOutcome.Limit.maxTime.rawValue)
         }
         for case (let shard, let spending?) in round.enumerated() { spentBytes[shard] = spending.bytes }
@@ -222,13 +230,19 @@ struct ShardedRun {
     private mutating func addTotals(of reports: [ShardReport]) {
         totalledAt = .now()
         for report in reports {
+            totals[report.shard]?.figures.activity = nil
             guard let part = report.part else { continue }
             totals[report.shard] = part.totals ?? totals[report.shard]
             if let count = part.totals?.deadLetters ?? part.storedLetters {
                 deadLetterCounts[report.shard] = count
             }
         }
-        let sum = totals.compactMap(\.self).reduce(into: PartTotals()) { $0.add($1) }
+        // The busiest shard names the bottleneck.
+        var sum = totals.compactMap(\.self).sorted { $0.figures.pages > $1.figures.pages }
+            .reduce(into: PartTotals()) { $0.add($1) }
+        // An engine knows only its own notices.
+        sum.figures.add(record.figures.notices)
+        record.figures.activity = sum.figures.activity
         // A sum without some shards must not replace an earlier coordinator's higher one.
         let growing: [KeyPath<RunFigures, Int>] = [\.requests, \.pages, \.items, \.ledger.discovered]
         let isHigher = growing.allSatisfy { sum.figures[keyPath: $0] >= record.figures[keyPath: $0] }

@@ -8,10 +8,19 @@ struct ShardedRunWarnings {
 
     /// By module.
     private var upgrades: [String: CrawlWarning] = [:]
+    /// By sink. Only the engine that has repeated the items knows of them.
+    private var repeats: [String: CrawlWarning] = [:]
 
     /// - Parameter earlier: The run's warnings under its last coordinator.
     init(_ earlier: [CrawlWarning]) {
         for warning in earlier where warning.code == Self.upgradeCode { upgrades[warning.subject] = warning }
+        noteRepeats(in: earlier)
+    }
+
+    private mutating func noteRepeats(in warnings: [CrawlWarning]) {
+        for warning in warnings where warning.code == CrawlWarning.repeatedItemsCode {
+            repeats[warning.subject] = .repeatedItems(in: warning.subject)
+        }
     }
 
     /// Returns the shards' warnings together with these.
@@ -36,8 +45,10 @@ struct ShardedRunWarnings {
                     + " missing or repeated",
                 remedy: "for a complete result, dispatch the run again")
         }
-        return others.filter { $0.code != Self.upgradeCode && $0.code != Self.lossCode }
-            + upgrades.values.sorted { $0.subject < $1.subject } + losses
+        noteRepeats(in: others)
+        let own = [Self.upgradeCode, Self.lossCode, CrawlWarning.repeatedItemsCode]
+        return others.filter { !own.contains($0.code) }
+            + [upgrades, repeats].flatMap { $0.values.sorted { $0.subject < $1.subject } } + losses
     }
 }
 

@@ -14,8 +14,10 @@ final class NodePulse: Sendable {
         var account: String
         /// The names of the item sinks. Never a path or a URL, which could contain a run's id or a secret.
         var sinkNames: [String]
-        /// The sinks whose deliveries are currently failing.
-        var failingSinks: Set<String> = []
+        /// The name of the run's job.
+        var name: String?
+        /// By sink, why its deliveries are failing.
+        var outputErrors: [String: String] = [:]
         var progress = RunProgress()
         var pause: IntakePause?
         /// The estimated remaining time, as text; nil without an estimate.
@@ -29,8 +31,7 @@ final class NodePulse: Sendable {
 
         /// What keeps the run from fetching or finishing, if anything.
         var waitsFor: String? {
-            if let pause { return pause.description }
-            if let outage = progress.outage { return outage.description }
+            if let fault = RunActivity(self).fault { return fault }
             if progress.ledger.queued + progress.ledger.leased == 0 {
                 guard let (name, sink) = sinks.max(by: { $0.1.waitingBytes < $1.1.waitingBytes }),
                     sink.waitingBytes > 0
@@ -51,7 +52,6 @@ final class NodePulse: Sendable {
                 progress.sinks[index].waitingBytes += sink.waitingBytes
             }
             progress.backlog = other.progress.backlog?.adding(progress.backlog) ?? progress.backlog
-            failingSinks.formUnion(other.failingSinks)
             (pause, forecast) = (pause ?? other.pause, nil)
             deadLetters += other.deadLetters
             pagesPerSecond += other.pagesPerSecond
@@ -74,8 +74,8 @@ final class NodePulse: Sendable {
         var runs: [String: Watched] = [:]
         /// The keys in `runs` of each sharded run.
         var parts: [String: Set<String>] = [:]
-        /// The keys of the runs that have had a failing sink.
-        var troubled: Set<String> = []
+        /// By run, as `Run.outputErrors`. A sink can fail before the run's engines have begun.
+        var outputErrors: [String: [String: String]] = [:]
         /// By the id of their set in the pool.
         var loops: [Int: [LoopStatistics]] = [:]
         var totals: RunTotals = RunTotals()
@@ -86,6 +86,8 @@ final class NodePulse: Sendable {
         var hasToldDriver = false
         var looks = 0
         var histories = MetricsHistory.Range.allCases.map { MetricsHistory($0) }
+
+        func isActive(_ run: String) -> Bool { runs[run] != nil || parts[run] != nil }
 
         /// As `RunTotals.add`. The run still holds its previous sample.
         mutating func add(_ now: RunProgress, of run: Run, counted: RunProgress?) {
@@ -98,6 +100,8 @@ final class NodePulse: Sendable {
     /// The most entries in `before`.
     private static let beforeMax = 1_000
 
+    /// Whether this member is still copying the lists of the cluster's jobs.
+    let isCopyingLists: Atomic<Bool> = Atomic(false)
     private let state = Mutex(State())
     private let log: Logger
     private let pool: LoopPool
@@ -130,10 +134,16 @@ final class NodePulse: Sendable {
         }
     }
 
-    /// The sinks that fail in any run. Unlike `last`, it does not visit every run.
+    /// The sinks that fail in any active run. Unlike `last`, it does not visit every run.
     var failingSinks: Set<String> {
-        state.withLock { state in Set(state.troubled.flatMap { state.runs[$0]?.run.failingSinks ?? [] }) }
+        state.withLock { state in
+            Set(state.outputErrors.filter { state.isActive($0.key) }.values.flatMap(\.keys))
+                .subtracting([Self.savedFiles])
+        }
     }
+
+    /// Stands for a run's saved files among its sinks.
+    static let savedFiles: String = "saved files"
 
     /// The key of an engine that crawls one shard of a run. Any other engine's key is its run's id.
     static func key(ofPart part: String, in run: String) -> String { "\(run)/\(part)" }
@@ -162,7 +172,8 @@ final class NodePulse: Sendable {
                 engine: engine,
                 run: Run(
                     modules: record.modules.joined(separator: "+"), account: record.account,
-                    sinkNames: engine.itemSinkNames, deadLetters: deadLetters),
+                    sinkNames: engine.itemSinkNames, name: record.name,
+                    outputErrors: state.outputErrors[record.id] ?? [:], deadLetters: deadLetters),
                 forecast: ForecastMachine(pagesMax: pagesMax, maxTimeMs: nil),
                 counted: isNew ? RunProgress() : state.before[key],
                 lookedAt: .now())
@@ -173,7 +184,6 @@ final class NodePulse: Sendable {
     func ended(_ key: String, _ progress: RunProgress?) {
         state.withLock { state in
             guard let watched = state.runs.removeValue(forKey: key) else { return }
-            state.troubled.remove(key)
             if let progress { state.add(progress, of: watched.run, counted: watched.counted) }
             // A shard's engine needs no baseline in `before`, because its key is never reused.
             let id = Self.run(ofKey: key)
@@ -196,13 +206,13 @@ final class NodePulse: Sendable {
     /// Removes an erased account from the metrics.
     func forget(account: String) { state.withLock { $0.accounts.forget(account) } }
 
-    func sink(_ name: String, of run: String, isFailing: Bool) {
+    /// - Parameter error: Nil once the sink works, or has been opened again.
+    func sink(_ name: String, of run: String, error: String?) {
         state.withLock { state in
-            for key in state.parts[run] ?? [run] where state.runs[key] != nil {
-                state.runs[key]?.run.failingSinks.remove(name)
-                if isFailing { state.runs[key]?.run.failingSinks.insert(name) }
-                state.troubled.insert(key)
-            }
+            var errors = state.outputErrors[run] ?? [:]
+            guard exchange(&errors[name], with: error) != error else { return }
+            state.outputErrors[run] = errors.isEmpty ? nil : errors
+            for key in state.parts[run] ?? [run] { state.runs[key]?.run.outputErrors = errors }
         }
     }
 
@@ -229,6 +239,7 @@ final class NodePulse: Sendable {
     }
 
     private static let looksPerCount = 10
+    private static let looksPerSweep: Int = 600
     private static let runsPerLook = 1_000
 
     /// Nil if the store cannot be read, which the run itself reports.
@@ -263,6 +274,9 @@ final class NodePulse: Sendable {
         await sampleLoops()
         let (engines, countsDeadLetters) = state.withLock { state in
             state.looks += 1
+            if state.looks.isMultiple(of: Self.looksPerSweep) {
+                state.outputErrors = state.outputErrors.filter { [state] in state.isActive($0.key) }
+            }
             // If there are more than `runsPerLook` runs, those sampled longest ago go first.
             let oldest = state.runs.map { ($0.value.lookedAt, $0.key, $0.value.engine) }.sorted {
                 $0.0 < $1.0

@@ -16,53 +16,79 @@ struct JobSender {
     init(_ submission: JobSubmission) throws {
         self.submission = submission
         address = try NodeAddress.parse(
-            ["--api=\(submission.api)"] + (submission.keyFile.map { ["--key-file=\($0)"] } ?? []))
+            [submission.api.map { "--api=\($0)" }, submission.keyFile.map { "--key-file=\($0)" }].compactMap(
+                \.self))
     }
 
     func run() async throws {
         let id = if let run = submission.run { try await resume(run) } else { try await submit() }
+        guard !submission.onlyChanges else { return try await reportChange(of: id) }
         guard !submission.isDetached else { return print(id) }
         try await RunFollower(id, address, submission).follow()
     }
 
     private func submit() async throws -> String {
-        var uploads: [String: String] = [:]
-        for path in submission.localLists { uploads[path] = "upload:" + (try await upload(path)) }
-        guard let move = submission.move else { return try await submit(uploads, query: query) }
-        let keyed = query + (query.isEmpty ? "?" : "&") + "idempotency_key=" + move.idempotencyKey
-        return try await move.recording { try await submit(uploads, query: keyed) }
+        let uploads = try await uploadLists(to: "/jobs/uploads" + Self.query(["account": submission.account]))
+        let query = Self.query([
+            "account": submission.account, "name": submission.name,
+            "idempotency_key": submission.move?.idempotencyKey,
+        ])
+        func send() async throws -> String {
+            let id = try await post("/jobs" + query, uploads: uploads, wrapping: { $0 })["run_id"].text ?? ""
+            if !submission.isQuiet { Terminal.printError("mocra: submitted as run \(id)") }
+            return id
+        }
+        guard let move = submission.move else { return try await send() }
+        return try await move.recording(send)
     }
 
+    /// Changes a run by the job's options. Without any, the run stays as it is.
+    private func resume(_ run: String) async throws -> String {
+        guard let id = UUIDv7(run)?.description else {
+            let flag = submission.onlyChanges ? "--run" : "--attach"
+            throw ExitError(ExitError.wrongUse, "\(flag): \(run.debugDescription) is not the id of a run")
+        }
+        guard submission.hasOptions else { return id }
+        let uploads = try await uploadLists(to: "/jobs/\(id)/uploads")
+        let path = "/jobs/\(id)/" + (submission.onlyChanges ? "change" : "resume")
+        _ = try await post(path, uploads: uploads) { ["job": $0] }
+        return id
+    }
+
+    private func reportChange(of id: String) async throws {
+        let isOver = !["queued", "running"].contains(try await address.ask("/runs/\(id)")["state"].text)
+        Terminal.printError(
+            "mocra: run \(id) has taken the seeds"
+                + (isOver ? "; to crawl them, run: mocra runs \(id) --resume" : ""))
+    }
+
+    /// Posts the job, and prints the node's warnings.
+    ///
     /// - Parameter uploads: By path, the names of the job's uploads.
-    private func submit(_ uploads: [String: String], query: String) async throws -> String {
+    private func post(
+        _ path: String, uploads: [String: String], wrapping body: ([String: Any]) -> [String: Any]
+    )
+        async throws -> NodeAnswer
+    {
         // The node's messages name the uploads, and the user knows the files.
         func local(_ text: String) -> String { uploads.reduce(text) { $0.replacing($1.value, with: $1.key) } }
-        let answer: NodeAnswer
         do {
-            answer = try await post("/jobs" + query, try members(of: submission.file(uploads: uploads)))
+            let answer = try await post(path, body(try members(of: submission.file(uploads: uploads))))
+            for warning in answer["warnings"].texts { Terminal.printError("mocra: \(local(warning))") }
+            return answer
         } catch let error as ExitError {
             throw ExitError(error.code, error.message.map(local))
         }
-        for warning in answer["warnings"].texts { Terminal.printError("mocra: \(local(warning))") }
-        let id = answer["run_id"].text ?? ""
-        if !submission.isQuiet { Terminal.printError("mocra: submitted as run \(id)") }
-        return id
     }
 
-    /// Continues a run with the job's options. Without any, the run stays as it is.
-    private func resume(_ run: String) async throws -> String {
-        guard let id = UUIDv7(run)?.description else {
-            throw ExitError(ExitError.wrongUse, "--attach: \(run.debugDescription) is not the id of a run")
-        }
-        guard submission.hasOptions else { return id }
-        let answer = try await post(
-            "/jobs/\(id)/resume", ["job": try members(of: submission.file(uploads: [:]))])
-        for warning in answer["warnings"].texts { Terminal.printError("mocra: \(warning)") }
-        return id
+    private func uploadLists(to route: String) async throws -> [String: String] {
+        var uploads: [String: String] = [:]
+        for path in submission.localLists { uploads[path] = "upload:" + (try await upload(path, to: route)) }
+        return uploads
     }
 
     /// Returns the upload's id.
-    private func upload(_ path: String) async throws -> String {
+    private func upload(_ path: String, to route: String) async throws -> String {
         var id: String?
         var offset = 0
         var pending: [UInt8] = []
@@ -76,7 +102,7 @@ struct JobSender {
                 guard bytes.isEmpty || pending.count >= Self.pieceBytes else { continue }
                 var piece: [String: Any] = ["offset": offset, "data": Data(pending).base64EncodedString()]
                 piece["upload"] = id
-                id = try await post("/jobs/uploads" + query, piece)["upload"].text
+                id = try await post(route, piece)["upload"].text
                 offset += exchange(&pending, with: []).count
                 if bytes.isEmpty { return id ?? "" }
             }
@@ -85,9 +111,11 @@ struct JobSender {
         }
     }
 
-    private var query: String {
-        submission.account.flatMap { $0.addingPercentEncoding(withAllowedCharacters: .alphanumerics) }
-            .map { "?account=" + $0 } ?? ""
+    private static func query(_ parameters: KeyValuePairs<String, String?>) -> String {
+        let pairs = parameters.compactMap { name, value in
+            value?.addingPercentEncoding(withAllowedCharacters: .alphanumerics).map { "\(name)=\($0)" }
+        }
+        return pairs.isEmpty ? "" : "?" + pairs.joined(separator: "&")
     }
 
     private func post(_ path: String, _ body: [String: Any]) async throws -> NodeAnswer {

@@ -22,14 +22,14 @@ struct RunFollower {
     }
 
     private var attachCommand: String {
-        "mocra crawl --submit \(Redaction.text(submission.api))"
+        "mocra crawl --submit \(Redaction.text(submission.api ?? ""))"
             + (submission.keyFile.map { " --key-file \($0)" } ?? "") + " --attach \(id)"
     }
 
     func follow() async throws {
         let signals = Signals { [id, attachCommand] _ in
             Terminal.printError("\ndetached: run \(id) continues on the node")
-            Terminal.printError("follow it with: \(attachCommand)\ncancel it with: mocra runs \(id) --cancel")
+            Terminal.printError("follow it with: \(attachCommand)\nstop it with: mocra runs \(id) --stop")
             _exit(ExitError.interrupted)
         }
         defer { withExtendedLifetime(signals) {} }
@@ -47,6 +47,9 @@ struct RunFollower {
                 }
             Terminal.printError("continue with: \(attachCommand) \(more)")
         }
+        if !submission.isQuiet, record.state == .stopped {
+            Terminal.printError("continue with: mocra runs \(id) --resume")
+        }
         if summary.exitCode != ExitError.done { throw ExitError(summary.exitCode) }
     }
 
@@ -62,7 +65,9 @@ struct RunFollower {
             // A new run waits for a moment in any case.
             let elapsedMs = startedAt.milliseconds(to: .now())
             let waits = elapsedMs < Self.lineMs ? [] : ["paused", "waits_for", "reason"]
-            let losses = (record.figures.warnings ?? []).filter { $0.code == "output_missing" }
+            let losses = (record.figures.warnings ?? []).filter {
+                ["output_missing", "not_sharded"].contains($0.code)
+            }
             for text in waits.compactMap({ answer[$0].text.map { "the run waits: \($0)" } })
                 + losses.map({ "warning: \($0)" }) where told.insert(text).inserted
             {

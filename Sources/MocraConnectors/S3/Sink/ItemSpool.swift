@@ -33,6 +33,8 @@ actor ItemSpool {
     private var recordedLength = 0
     /// The open part has reached its size or age.
     private var isDue = false
+    /// The deliveries of shards that are not journalled yet, and keep the open part from being sealed.
+    private var holds: Int = 0
     private var timer: Task<Void, Never>?
 
     nonisolated var unownedExecutor: UnownedSerialExecutor { unsafe thread.asUnownedSerialExecutor() }
@@ -51,7 +53,9 @@ actor ItemSpool {
 
     private var directory: SpoolDirectory { uploader.spool }
     private var isDurable: Bool { directory.isPersistent && !uploader.isShared }
-    private var isSealable: Bool { isDue && length > 0 && (!isTracked || recordedLength == length) }
+    private var isSealable: Bool {
+        isDue && length > 0 && holds == 0 && (!isTracked || recordedLength == length)
+    }
 
     // MARK: Writing
 
@@ -104,6 +108,29 @@ actor ItemSpool {
     func commitIsRecorded() {
         guard isDurable else { return }
         (isTracked, recordedLength) = (true, committedLength)
+        sealIfDue()
+    }
+
+    /// As `ItemUploadingSink.holdOpenPart`. A part that is due takes no further delivery.
+    func hold() async throws(SinkError) -> (number: Int, id: String) {
+        try begin()
+        while isDue, length > 0 {
+            preconditionIsolated()
+            try uploader.start()
+            guard !isClosed else { throw .closed(path: uploader.name) }
+            if holds == 0 {
+                try await uploader.waitForRoom()
+                sealIfDue()
+            } else if (try? await Task.sleep(for: .milliseconds(10))) == nil {
+                throw .closed(path: uploader.name)
+            }
+        }
+        holds += 1
+        return (number, uploader.names.id(of: uploader.name(of: number)))
+    }
+
+    func release() {
+        holds -= 1
         sealIfDue()
     }
 

@@ -118,6 +118,7 @@ final class PartUploader: Sendable {
             module: context.modules.isEmpty ? "crawl" : context.modules.joined(separator: "+"), time: time,
             account: context.accountSegment)
         names.incarnation = context.incarnation?.id
+        if context.continuesUnsharded { names.hasPlainParts = true }
         names.writer = context.isInCluster || isShared ? Self.randomToken() : names.incarnation
         try spool.clear()
         // A backup lists the files before it copies them, and must not miss the record of an upload.
@@ -140,6 +141,7 @@ final class PartUploader: Sendable {
         }
         // The waiting WARC parts of a sharded run keep the names of their files.
         if isShared { names.writer = Self.randomToken() }
+        if context.continuesUnsharded { names.hasPlainParts = true }
         state.withLock { $0.names = names }
         return Set(
             try spool.ledger().compactMap {

@@ -76,6 +76,8 @@ struct PartNames: Codable, Sendable {
     var writer: String?
     /// The id of the restore after which `writer` was chosen.
     var incarnation: String?
+    /// Whether the run has parts from before it had writers.
+    var hasPlainParts: Bool?
 
     var manifestKey: String { directory + PartManifest.name(of: stem + suffix, isComplete: true) }
 
@@ -109,7 +111,7 @@ struct PartNames: Codable, Sendable {
             .split(separator: "-", omittingEmptySubsequences: false)
         let hasWriter =
             fields.count == 2 && fields[0].count == Self.writerDigits && fields[0].allSatisfy(\.isHexDigit)
-        let isPlain = fields.count == 1 && (writer == nil || incarnation != nil)
+        let isPlain = fields.count == 1 && (writer == nil || incarnation != nil || hasPlainParts == true)
         guard isPlain || hasWriter, let digits = fields.last, digits.count >= 5 else { return nil }
         return Int(digits)
     }

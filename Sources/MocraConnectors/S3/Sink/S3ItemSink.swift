@@ -12,7 +12,7 @@ final class S3ItemSink: ItemUploadingSink, WarningSource {
     private let isClosed = Atomic(false)
 
     init(_ uploader: PartUploader, _ context: SinkContext) {
-        (self.uploader, addsIDs) = (uploader, context.isInCluster)
+        (self.uploader, addsIDs) = (uploader, context.isInCluster || context.addsIDs)
         spool = ItemSpool(uploader, context)
         bufferBytes = min(256 << 10, uploader.destination.rotateBytes / 16)
     }
@@ -66,6 +66,12 @@ final class S3ItemSink: ItemUploadingSink, WarningSource {
     func setEscapesFormulas(_ escapes: Bool) { spool.escapesFormulas.store(escapes, ordering: .relaxed) }
     func commitIsRecorded() async { await spool.commitIsRecorded() }
     func lastPart() async -> Int { await spool.lastPart }
+    func holdOpenPart() async throws(SinkError) -> (number: Int, id: String) { try await spool.hold() }
+    func releaseOpenPart() async { await spool.release() }
+    func isUploaded(_ id: String) async throws(SinkError) -> Bool { try await uploader.isUploaded(id) }
+    func discardParts() {
+        uploader.fail(.refused(place: name, reason: "a shard has left, so its parts are written again"))
+    }
     func flush() async { await spool.flush() }
     func waitForUpload(of part: Int) async throws(SinkError) { try await uploader.waitForUpload(of: part) }
 

@@ -41,9 +41,10 @@ package struct CrawlExport {
     ///
     /// - Parameter directory: The crawl's state directory, which the caller has locked.
     package static func write(
-        _ directory: String, _ extras: Extras, to file: FileDescriptor, named name: String
+        _ directory: String, in shared: SharedStore? = nil, _ extras: Extras, to file: FileDescriptor,
+        named name: String
     ) throws(StoreError) -> Summary {
-        let store = try RunDirectory(directory).openForReading(in: nil)
+        let store = try RunDirectory(directory).openForReading(in: shared)
         defer { store.close() }
         let opening = try RunOpening(store, [], newRun: RunIdentifier(high: 0, low: 0))
         if let reason = try obstacle(opening) { throw .foreign(path: directory, reason: reason) }
@@ -70,8 +71,7 @@ package struct CrawlExport {
         guard opening.absent.isEmpty else {
             return "it lacks a dropped shard: run `mocra shard import` first"
         }
-        var items = 0
-        try opening.forEachItem { items += $1.count }
+        let items = try StoredOutput.undeliveredItems(in: opening.store)
         guard items == 0 else { return "its outputs lack \(HumanText.count(items, "item")): \(remedy)" }
         // The job repeats the input with which a module starts, and no other.
         let hasInputs = try opening.tasks().contains { $0.task.parent != nil }

@@ -127,7 +127,7 @@ struct CrawlImport: Sendable {
         totals.ledger.discovered = totals.ledger.done + totals.ledger.dead + totals.ledger.filtered
         totals.ledger.duplicates = crawl.counts.ledger.duplicates
         totals.counters = crawl.counts.counters
-        totals.counters.items = 0
+        if !crawl.continuesRun { totals.counters.items = 0 }
         totals.fetched = crawl.counts.fetched
         totals.receivedBytes = crawl.counts.receivedBytes
         frontier.counts.add(totals)

@@ -28,6 +28,8 @@ package struct MovedCrawl: Sendable {
 
     /// Its name among the files of a job.
     package static let fileName: String = "moved-crawl"
+    /// The name for the state of the job's own run, which has moved from one node to the shards.
+    package static let runFileName: String = "moved-run"
     static let header: [UInt8] = Array("mocra-move".utf8) + [1]
     /// A block ends with the record that makes it this long.
     static let blockBytes: Int = 64 << 10
@@ -43,7 +45,7 @@ package struct MovedCrawl: Sendable {
     private(set) var steps: StoredModules = StoredModules()
     private(set) var counts: StoredCounts = StoredCounts()
     /// The crawl's overrides and its hosts' `Retry-After`, as far as the node's policy allows them.
-    private(set) var overrides: [String: HostOrder] = [:]
+    package private(set) var overrides: [String: HostOrder] = [:]
     /// The names whose delay or budget is more generous than the node's policy, and so does not apply.
     package private(set) var refusedOverrides: [String] = []
     private let file: FileDescriptor
@@ -77,6 +79,9 @@ package struct MovedCrawl: Sendable {
             }
         }
     }
+
+    /// Whether the run goes on with the same outputs.
+    var continuesRun: Bool { path.hasSuffix("/" + Self.runFileName) }
 
     /// Decodes every record, so that a run never begins with a file that it cannot import.
     package func check(module: String) throws(StoreError) {

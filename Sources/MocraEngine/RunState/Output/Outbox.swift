@@ -79,6 +79,7 @@ final class Outbox: Sendable {
     let positionRows: CallbackSlot<@Sendable (inout StoreBatch) -> Void> = CallbackSlot()
     /// Nil if the sinks have no records.
     let records: OutputRecords?
+    let marks: PartMarks = PartMarks()
     private let run: RunIdentifier
     private let writer: StoreWriter
     private let state: Mutex<State>
@@ -115,13 +116,16 @@ final class Outbox: Sendable {
         state.withLock { state in names.map { state.position.sinks[$0]?.sequence ?? 0 }.min() ?? 0 }
     }
 
-    /// One for each file in which a restored run continues its output.
+    /// One for each file in which a restored run continues its output, and each sink that may get an item twice.
     var warnings: [CrawlWarning] {
-        names.filter(Incarnation.isContinuation).map {
-            .outputRestored(
-                String($0.drop { $0 != ":" }.dropFirst()),
-                remedy: "read it together with the earlier file, and drop the repeated items")
+        let repeating = state.withLock { state in zip(sinks, state.lines).filter(\.1.mayRepeat).map(\.0.name)
         }
+        return repeating.map(CrawlWarning.repeatedItems)
+            + names.filter(Incarnation.isContinuation).map {
+                .outputRestored(
+                    String($0.drop { $0 != ":" }.dropFirst()),
+                    remedy: "read it together with the earlier file, and drop the repeated items")
+            }
     }
 
     /// Whether all sinks write files in the data directory, which a restore takes back in time too.
@@ -169,6 +173,9 @@ final class Outbox: Sendable {
                 }
                 for row in rows where row.sequence > known {
                     state.lines[index].add(entry(row.sequence, row.items, for: index))
+                }
+                if let share = sinks[index] as? SinkShare, share.receipts == nil {
+                    state.lines[index].mayRepeat = state.lines[index].progress.undeliveredItems > 0
                 }
                 return state.lines[index].drain.take()
             }
@@ -383,7 +390,7 @@ final class Outbox: Sendable {
         var uncommitted = 0
         var committedAt = committedAt
         while true {
-            let entries = try await following(takeEntries(index), index)
+            let entries = try await following(droppingUploaded(takeEntries(index), index), index)
             if entries.isEmpty {
                 if last > 0, uncommitted < sink.commitBytes.lowerBound, mayWait(since: committedAt),
                     files[index]?.isFull() != true
@@ -417,6 +424,24 @@ final class Outbox: Sendable {
                 try await commit(last, index, hasItems: uncommitted > 0)
                 committedAt = .now()
                 (last, uncommitted) = (0, 0)
+            }
+        }
+    }
+
+    /// Empties the entries whose items are in the bucket already.
+    private func droppingUploaded(_ entries: [Entry], _ index: Int) async -> [Entry] {
+        guard !entries.isEmpty, let sink = (sinks[index] as? SinkShare)?.receipts?.sink else {
+            return entries
+        }
+        let known = state.withLock { $0.lines[index].uploadedSequence }
+        let last = if let known { known } else { await marks.lastUploadedRow(of: names[index], in: sink) }
+        return state.withLock { state in
+            state.lines[index].uploadedSequence = last
+            return entries.map { entry in
+                guard entry.sequence <= last, !entry.items.isEmpty else { return entry }
+                state.lines[index].progress.undeliveredItems -= entry.items.count
+                state.lines[index].lag.written(queuedAt: entry.queuedAt, at: .now())
+                return Entry(sequence: entry.sequence, items: ItemBatch())
             }
         }
     }
@@ -508,9 +533,12 @@ final class Outbox: Sendable {
     /// Makes the sink's items durable, then stores its position.
     private func commit(_ sequence: UInt64, _ index: Int, hasItems: Bool) async throws(EngineError) {
         var end = state.withLock { $0.position.sinks[names[index]]?.position }
+        let receipts = (sinks[index] as? SinkShare)?.receipts
+        var part: (number: Int, id: String)?
         if hasItems || files[index]?.isFull() == true {
             let endSpan = tracer?.begin(.delivery(sink: routing.names.dropFirst(index).first ?? nil))
             do throws(SinkError) {
+                part = try await receipts?.holdOpenPart()
                 end = try await sinks[index].commit()
                 endSpan?(false)
             } catch {
@@ -519,8 +547,18 @@ final class Outbox: Sendable {
             }
             state.withLock { $0.lines[index].committed() }
         }
-        if let receipts = (sinks[index] as? SinkShare)?.receipts { return await receipts.add(sequence) }
-        try await write([names[index]: Position.SinkCursor(sequence: sequence, position: end)])
+        guard let receipts else {
+            return try await write([names[index]: Position.SinkCursor(sequence: sequence, position: end)])
+        }
+        if let id = part?.id {
+            // After a failed commit the part stays open, until the end of the engine discards it.
+            writer.submit { [marks, name = names[index]] in
+                marks.put(sequence, in: id, of: name, &$0)
+            } then: { error in
+                if error == nil { Task { await receipts.sink.releaseOpenPart() } }
+            }
+        }
+        await receipts.add(sequence, in: part?.number)
     }
 
     private func write(_ places: [String: Position.SinkCursor]) async throws(EngineError) {
@@ -539,6 +577,7 @@ final class Outbox: Sendable {
                 }
                 batch.put(.meta, Self.key, position.bytes)
                 positionRows.callback?(&batch)
+                for (name, place) in places { marks.delete(through: place.sequence, of: name, &batch) }
                 for (index, name) in names.enumerated() where places[name] != nil {
                     let items = state.withLock { $0.lines[index].takeUnrecordedItems() }
                     records?.put(name, files[index], items: items, &batch)

@@ -20,6 +20,10 @@ struct OutboxLine {
     var committedItems = 0
     /// The value of `committedItems` that the sink's record includes.
     var recordedItems: Int = 0
+    /// Whether an earlier engine may have given the sink some of these items.
+    var mayRepeat: Bool = false
+    /// The last row that an earlier engine has uploaded. Nil until the first delivery has looked it up.
+    var uploadedSequence: UInt64?
     /// The last row that was added.
     var lastSequence: UInt64 = 0
     /// The drain's pause between commits, which `close` cuts short.

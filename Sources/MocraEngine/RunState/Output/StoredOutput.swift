@@ -1,3 +1,4 @@
+import FoundationEssentials
 import Synchronization
 
 /// The output of a run that has no engine.
@@ -27,6 +28,24 @@ package enum StoredOutput {
             else { return nil }
             return String(parts[1])
         }
+    }
+
+    /// The number of committed items that a sink still lacks.
+    package static func undeliveredItems(in store: any Store) throws(StoreError) -> Int {
+        var count = 0
+        try RunOpening(store, [], newRun: RunIdentifier(high: 0, low: 0)).forEachItem { count += $1.count }
+        return count
+    }
+
+    /// The number of parts in a run's directory that wait for their upload.
+    package static func waitingParts(in directory: String) -> Int {
+        func names(in directory: String) -> [String] {
+            // A file lists nothing.
+            (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []
+        }
+        let spools = names(in: directory).filter { $0.hasPrefix(SinkContext.spoolPrefix) }
+        // In a spool directory, only the parts have numbers.
+        return spools.flatMap { names(in: "\(directory)/\($0)") }.count { $0.contains(where: \.isNumber) }
     }
 
     /// Gives some of a run's sinks the committed items that they lack, and closes them.

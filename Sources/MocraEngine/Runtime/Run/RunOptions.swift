@@ -61,6 +61,8 @@ public struct RunOptions: Sendable, Equatable {
     package var onStartProgress: (@Sendable (String) -> Void)?
     /// Gets the reason while an object store takes no saved files, and nil once it does again.
     package var onUploadTrouble: (@Sendable (String?) -> Void)?
+    /// Acts as `startsAgain` once for each value, because the modules have got more seeds.
+    package var seedRevision: Int?
     /// The directories that get a file for each page. `store.disk_reserve` covers their disks too.
     package var outputDirectories: [String] = []
     /// Whether a failure that our own network may have caused waits for a check, and then for recovery.

@@ -35,6 +35,7 @@ struct RunResumption: Sendable {
         }
         var items: [(sequence: UInt64, items: ItemBatch)] = []
         try opening.forEachItem { items.append(($0, $1)) }
+        if context.lifeCycle.isReplicated { try context.durable?.outbox.marks.load(from: opening.store) }
         context.durable?.outbox.restore(items)
         let held = try state.frontier.held().get()
         context.storage.suspensions.began(Array(held.values))

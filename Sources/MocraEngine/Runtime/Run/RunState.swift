@@ -237,6 +237,7 @@ struct RunStateOpener {
             // input's row.
             let inputs = try await opening.prepare(
                 writer, frontier, modules, startsAgain: options.startsAgain,
+                seedRevision: options.seedRevision,
                 waits: !opening.isNew || laneCount > 1 || options.runtime == nil || options.hasCode)
             if !opening.isNew { try await recover(frontier, writer) }
             if opening.isNew, let ranks = options.domainRanks { try await writer.commit { ranks.put(&$0) } }

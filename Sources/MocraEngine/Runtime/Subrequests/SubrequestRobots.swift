@@ -45,7 +45,6 @@ final class SubrequestRobots {
         var ticket = RobotsTicket(origin: subrequest.request.url.origin, isRefresh: true)
         var next = subrequest
         next.recorder = nil
-        if next.kind == .navigation { next.kind = .resource }
         while true {
             guard !lane.isClosing else { throw .cancellation }
             next.request = lane.robots.fetchRequest(ticket.url, on: lane)

@@ -86,10 +86,21 @@ struct MetricsRoutes: RouteGroup {
             cluster: cluster?.report, tasks: await health.tasks?.figures(),
             unavailableShards: await shards?.unavailableCount ?? 0,
             certificates: (node.certificate?.expiries ?? []) + (cluster?.raft.certificateExpiries ?? []),
-            sinksUp: health.sinkChecks.mapValues { $0.status == "ok" ? 1 : 0 },
+            sinksUp: sinksUp,
             moduleQueues: moduleQueues(table, overflow), backups: node.backups,
             outage: manager.runtime.outage,
             streams: StreamMetrics(manager.setup.modules, table, pulse.last, at: .now()))
+    }
+
+    /// The node's own sinks, and the outputs of its running jobs.
+    private var sinksUp: [String: Int] {
+        var states = health.sinkChecks.mapValues { $0.status == "ok" ? 1 : 0 }
+        for run in pulse.last.runs.values where run.modules == NodeJob.moduleName {
+            for name in Set(run.sinkNames).union(run.outputErrors.keys) where name != NodePulse.savedFiles {
+                states[name] = run.outputErrors[name] == nil ? states[name] ?? 1 : 0
+            }
+        }
+        return states
     }
 
     private func moduleQueues(_ table: RunTableMachine, _ overflow: QueueOverflow) -> [NodeMetrics

@@ -1,5 +1,6 @@
 import Foundation
 import HTTPTypes
+import MocraCluster
 import MocraEngine
 import MocraFastPath
 
@@ -30,6 +31,26 @@ struct ObservationRoutes: RouteGroup {
         var limitAdvice: String?
         var ledger: RunFigures.Ledger
         var changes: ChangeCounts?
+        var name: String?
+
+        init(id: String, modules: String, account: String, name: String?, _ figures: RunFigures) {
+            self.id = id
+            self.modules = modules
+            self.account = account
+            self.name = name
+            pages = figures.pages
+            items = figures.items
+            queued = figures.ledger.queued
+            inFlight = figures.activity?.inFlight ?? 0
+            pagesPerSecond = figures.activity?.pagesPerSecond ?? 0
+            trouble = figures.activity?.trouble
+            waitsFor = figures.activity?.fault
+            let bottleneck = Bottleneck(named: figures.activity?.bottleneck)
+            limitedBy = bottleneck?.key
+            limitAdvice = bottleneck?.advice
+            ledger = figures.ledger
+            changes = figures.changes
+        }
     }
 
     private struct ShownQueue: Encodable {
@@ -91,6 +112,7 @@ struct ObservationRoutes: RouteGroup {
                     .init("limited_by", .string, isRequired: false),
                     .init("limit_advice", .string, isRequired: false),
                     .init("account", .string), .init("changes", counts, isRequired: false),
+                    .init("name", .string, isRequired: false),
                 ]))),
         .init(
             "queues",
@@ -245,16 +267,7 @@ struct ObservationRoutes: RouteGroup {
         var look = pulse.last
         let totals = await totals(of: accounts, &look)
         let waiting = accounts.isBound ? totals.usage.runs["queued"] ?? 0 : await manager.counts.waiting
-        let runs = look.runs.sorted { $0.key > $1.key }.map { id, run in
-            ShownRun(
-                id: id, modules: run.modules, account: run.account, pages: run.progress.counters.pages,
-                items: run.progress.counters.items, queued: run.progress.ledger.queued,
-                inFlight: run.progress.inFlight, pagesPerSecond: run.pagesPerSecond, forecast: run.forecast,
-                trouble: run.progress.trouble, waitsFor: run.waitsFor,
-                limitedBy: run.progress.bottleneck?.key, limitAdvice: run.progress.bottleneck?.advice,
-                ledger: RunFigures(run.progress).ledger,
-                changes: run.progress.changes)
-        }
+        let runs = shownRuns(of: accounts, look)
         // Merges hosts that several runs crawl.
         var hosts: [String: ShownHost] = [:]
         for host in look.runs.values.flatMap(\.progress.slowestHosts) {
@@ -275,6 +288,28 @@ struct ObservationRoutes: RouteGroup {
             runs: runs, queues: queues(waitingRuns: waiting, look),
             slowestHosts: Array(hosts.values.sorted { $0.meanMs > $1.meanMs }.prefix(10)),
             accounts: accounts.names)
+    }
+
+    /// The runs on this node. A sharded job has the figures of all nodes.
+    private func shownRuns(of accounts: AccountScope, _ look: NodePulse.Look) -> [ShownRun] {
+        var runs: [String: ShownRun] = [:]
+        for (id, run) in look.runs {
+            var shown = ShownRun(
+                id: id, modules: run.modules, account: run.account, name: run.name, RunFigures(run))
+            shown.forecast = run.forecast
+            shown.waitsFor = run.waitsFor
+            runs[id] = shown
+        }
+        let jobs = cluster?.control.client.replica.read { $0.runs.open }
+            .filter { $0.isSharded == true && $0.phase == .active && $0.versions[NodeJob.moduleName] != nil }
+        for record in (jobs ?? []).compactMap(RunRecord.init) where accounts.includes(record.account) {
+            var shown = ShownRun(
+                id: record.id, modules: NodeJob.moduleName, account: record.account, name: record.name,
+                record.figures)
+            shown.waitsFor = shown.waitsFor ?? record.reason
+            runs[record.id] = shown
+        }
+        return runs.values.sorted { $0.id > $1.id }
     }
 
     private func queues(waitingRuns: Int, _ look: NodePulse.Look) -> [ShownQueue] {

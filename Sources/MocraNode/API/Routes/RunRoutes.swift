@@ -16,9 +16,16 @@ struct RunRoutes: RouteGroup {
         var paused: String?
         var waitsFor: String?
         var forecast: String?
+        /// Whether the node is in a cluster with shards.
+        var hasShards: Bool
+
+        private var isUnprotected: Bool {
+            hasShards && record.job != nil && record.shards == nil && !record.state.isOver
+        }
 
         func encode(to encoder: any Encoder) throws {
             var record = record
+            if isUnprotected { record.figures.warnings = (record.figures.warnings ?? []) + [.notSharded] }
             // Jobs are left out, because their headers, cookies and browser actions may contain secrets.
             record.scrapeJob = nil
             record.job = nil
@@ -27,10 +34,13 @@ struct RunRoutes: RouteGroup {
             try container.encodeIfPresent(paused, forKey: .paused)
             try container.encodeIfPresent(waitsFor, forKey: .waitsFor)
             try container.encodeIfPresent(forecast, forKey: .forecast)
+            try container.encodeIfPresent(self.record.name, forKey: .name)
+            let bottleneck = Bottleneck(named: record.figures.activity?.bottleneck)
+            try container.encodeIfPresent(bottleneck?.advice, forKey: .limitAdvice)
         }
 
         private enum Keys: CodingKey {
-            case paused, waitsFor, forecast
+            case paused, waitsFor, forecast, name, limitAdvice
         }
     }
 
@@ -43,14 +53,14 @@ struct RunRoutes: RouteGroup {
         var record = record
         // A run that is still opening its store has no live figures yet.
         if let run, run.progress.elapsedMs > 0 {
-            record.figures = RunFigures(run.progress).following(record.figures)
+            record.figures = RunFigures(run).following(record.figures)
             record.deadLetters = run.deadLetters
         }
         let paused = record.state.isOver ? nil : table.pause(of: record)
         let waitsFor = record.state == .queued ? manager.holdUp(of: record, table) : run?.waitsFor
         return RunView(
             record: record, paused: paused?.description, waitsFor: waitsFor,
-            forecast: run?.waitsFor == nil ? run?.forecast : nil)
+            forecast: run?.waitsFor == nil ? run?.forecast : nil, hasShards: shards != nil)
     }
 
     private func views(_ query: RunQuery, limit: Int, on manager: isolated RunManager) throws -> [RunView] {
@@ -72,7 +82,9 @@ struct RunRoutes: RouteGroup {
         .init("is_cancelled", .boolean, isRequired: false),
         .init("is_cancelling", .boolean, isRequired: false),
         .init("is_in_post_process", .boolean, isRequired: false),
-        .init("is_stream", .boolean, isRequired: false),
+        .init("is_stream", .boolean, isRequired: false), .init("is_stopped", .boolean, isRequired: false),
+        .init("name", .string, isRequired: false), .init("used_ms", .integer(nil), isRequired: false),
+        .init("limit_advice", .string, isRequired: false),
         .init("state", .choice(RunRecord.State.allCases.map(\.rawValue))), .init("created_at", .string),
         .init("started_at", .string, isRequired: false), .init("ended_at", .string, isRequired: false),
         .init("starts", .integer(nil)), .init("reason", .string, isRequired: false),
@@ -94,6 +106,8 @@ struct RunRoutes: RouteGroup {
                 .init("ledger", counts), .init("suspended", .integer(nil)),
                 .init("notices", .array(.string)), .init("warnings", .array(warning), isRequired: false),
                 .init("changes", counts, isRequired: false), .init("backlog", counts, isRequired: false),
+                .init("bottleneck", .string, isRequired: false),
+                .init("activity", RunActivity.schema, isRequired: false),
             ])),
     ])
 
@@ -105,6 +119,25 @@ struct RunRoutes: RouteGroup {
             answers: (200, .done),
             handle: { call in
                 try await node.gate.resume(try call.runID())
+                return .done
+            })
+    }
+
+    private var stopRoute: APIRoute {
+        APIRoute(
+            method: .post, pattern: "/runs/{id}/stop", access: .write, scope: .run,
+            text:
+                "Ask a run to stop once its items are delivered. It is kept until it resumes or is deleted.",
+            others: [(404, "Run not found."), (409, "The run has ended, or could not be resumed.")],
+            answers: (200, .done),
+            handle: { call in
+                let id = try call.runID()
+                if let cluster {
+                    try await cluster.control.stop(id)
+                } else {
+                    try await manager.stop(run: id)
+                    await manager.records.flush()
+                }
                 return .done
             })
     }
@@ -158,7 +191,7 @@ struct RunRoutes: RouteGroup {
                     await manager.records.flush()
                     return .done
                 }),
-            resumeRoute,
+            resumeRoute, stopRoute, RunDeletion(node: node).route,
             APIRoute(
                 method: .get, pattern: "/why", access: .read, scope: .accounts,
                 text: "Explain what happened to a URL in recent runs, or in one run.",

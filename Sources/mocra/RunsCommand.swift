@@ -1,0 +1,146 @@
+import ArgumentParser
+internal import Foundation
+internal import MocraCrawlCommand
+internal import MocraEngine
+
+struct RunsCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "runs", abstract: "List a node's runs, or show, stop, resume, cancel or delete one.",
+        discussion: """
+            Example: mocra runs --state running
+            Example: mocra runs 0198c2f1-7e4a-7b3c-9d21-4f6e8a0b1c2d --stop
+            """)
+
+    @OptionGroup var node: NodeOptions
+    @Argument(help: "Run ID. If omitted, list runs, newest first.")
+    var id: String?
+    @Option(help: ArgumentHelp("Filter by state, such as running or failed.", valueName: "state"))
+    var state: String?
+    @Option(help: ArgumentHelp("Maximum number of runs to list.", valueName: "count"))
+    var limit = 20
+    @Flag(help: "Cancel the run permanently.")
+    var cancel = false
+    @Flag(
+        help: """
+            With --cancel, end a stream's run at once, without results for its tasks. With --delete, also \
+            delete undelivered items.
+            """)
+    var force: Bool = false
+    @Flag(help: "Continue a run that has ended, such as one whose limit has been raised.")
+    var resume: Bool = false
+    @Flag(help: "Stop the run, and wait until it has delivered its items. It is kept until it is deleted.")
+    var stop: Bool = false
+    @Flag(help: "Delete a run that has ended, with its queue and its log. Its outputs stay.")
+    var delete: Bool = false
+    @Flag(help: "Continue a job that has ended on one node on the cluster's shards.")
+    var move: Bool = false
+    @Flag(help: "Print the job's options, without its secrets.")
+    var job: Bool = false
+
+    func run() async throws {
+        let actions = [
+            ("--cancel", cancel), ("--resume", resume), ("--stop", stop), ("--delete", delete),
+            ("--move", move),
+            ("--job", job),
+        ].filter(\.1).map(\.0)
+        guard actions.count <= 1 else {
+            throw ExitError(ExitError.wrongUse, "give either \(actions[0]) or \(actions[1])")
+        }
+        guard let id else {
+            if let flag = actions.first { throw ExitError(ExitError.wrongUse, "\(flag) requires a run ID") }
+            let answer = try await node.ask("/runs?limit=\(limit)" + (state.map { "&state=\($0)" } ?? ""))
+            if node.json { return answer.printRaw() }
+            for run in answer["runs"].list { print(Self.line(run)) }
+            return
+        }
+        if job { return try await printJob(id) }
+        guard !actions.isEmpty else { return try await show(id) }
+        Terminal.printError("mocra: run \(id) \(try await act(on: id))")
+    }
+
+    /// Returns what has become of the run.
+    private func act(on id: String) async throws -> String {
+        let query = force ? "?force=true" : ""
+        if cancel {
+            _ = try await node.ask("/runs/\(id)/cancel" + query, method: "POST")
+            return "cancelled"
+        }
+        if delete {
+            let kept = try await node.address.ask("/runs/\(id)" + query, method: "DELETE", isSlow: true)[
+                "kept"
+            ].texts
+            return "deleted"
+                + (kept.isEmpty ? "" : "; its output files stay in \(kept.joined(separator: ", "))")
+        }
+        if stop {
+            _ = try await node.ask("/runs/\(id)/stop", method: "POST")
+            return try await waitForEnd(of: id)
+        }
+        let path = "/\(move ? "jobs" : "runs")/\(id)/resume"
+        for warning in try await node.address.ask(path, method: "POST", isSlow: true)["warnings"].texts {
+            Terminal.printError("mocra: \(warning)")
+        }
+        return "resumed"
+    }
+
+    private func waitForEnd(of id: String) async throws -> String {
+        var told: Set<String> = []
+        let quietUntil = ContinuousClock.now + .seconds(5)
+        while true {
+            let run = try await node.ask("/runs/\(id)")
+            if let state = run["state"].text, state != "queued", state != "running" { return state }
+            if quietUntil < .now, let text = run["paused"].text ?? run["waits_for"].text,
+                told.insert(text).inserted
+            {
+                Terminal.printError("mocra: the run waits: \(text)")
+            }
+            try await Task.sleep(for: .milliseconds(200))
+        }
+    }
+
+    private func printJob(_ id: String) async throws {
+        let response = try await node.address.answer("/jobs/\(id)")
+        // Asks once more for the node's own message.
+        if response.status != 200 { _ = try await node.ask("/jobs/\(id)") }
+        print(String(decoding: response.bytes, as: UTF8.self))
+    }
+
+    private func show(_ id: String) async throws {
+        let run = try await node.ask("/runs/\(id)")
+        if node.json { return run.printRaw() }
+        print(Self.line(run))
+        let ledger = run["figures"]["ledger"]
+        let columns = ["discovered", "done", "queued", "leased", "filtered", "dead"]
+        print("  URLs     " + columns.map { "\($0) \(ledger[$0].count)" }.joined(separator: ", "))
+        if let advice = run["limit_advice"].text { print("  speed    \(advice)") }
+        for notice in run["figures"]["notices"].texts { print("  note     \(notice)") }
+        for fields in run["figures"]["warnings"].list {
+            func text(_ name: String) -> String { fields[name].text ?? "" }
+            let warning = CrawlWarning(
+                code: text("code"), subject: text("subject"), count: fields["count"].count,
+                example: text("example"), cause: text("cause"), remedy: text("remedy"))
+            print("  warning  \(warning)")
+        }
+    }
+
+    private static func line(_ run: NodeAnswer) -> String {
+        let figures = run["figures"]
+        let name =
+            run["name"].text.map { HumanText.printable($0) } ?? run["modules"].texts.joined(separator: "+")
+        var line = "\(run["id"].text ?? "")  \(run["state"].text ?? "")"
+        if let paused = run["paused"].text { line += " (paused: \(paused))" }
+        line +=
+            "  \(name)  \(figures["pages"].count) pages,"
+            + " \(figures["items"].count) items"
+        if let node = run["node"].text { line += " on \(node)" }
+        let letters = run["dead_letters"].count
+        if letters > 0 { line += ", \(letters) dead letter\(letters == 1 ? "" : "s")" }
+        let warnings = figures["warnings"].list.count
+        if warnings > 0 { line += ", \(warnings) warning\(warnings == 1 ? "" : "s")" }
+        let texts = [
+            run["waits_for"].text.map { "waiting: " + $0 }, run["forecast"].text, run["reason"].text,
+        ]
+        if let text = texts.compactMap(\.self).first { line += "  \(text)" }
+        return line
+    }
+}
