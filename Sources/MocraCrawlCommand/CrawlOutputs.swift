@@ -140,8 +140,8 @@ package struct CrawlOutputs {
         guard let table = tables.first(where: { plan.hasRowIDs != true || !$0.sink.takesRowIDs }) else {
             return nil
         }
-        return
-            "warning: in a cluster, the parts of \(RemoteFiles.place(of: table.path)) gain the column _mocra_id:"
+        let place = RemoteFiles.place(of: table.path)
+        return "warning: in a cluster, the parts of \(place) gain the column _mocra_id:"
             + " read them by column name, as with DuckDB's union_by_name"
     }
 

@@ -116,7 +116,7 @@ final class Outbox: Sendable {
         state.withLock { state in names.map { state.position.sinks[$0]?.sequence ?? 0 }.min() ?? 0 }
     }
 
-    /// One for each file in which a restored run continues its output, and each sink that may get an item twice.
+    /// One for each file in which a restored run continues its output, and each sink with repeats.
     var warnings: [CrawlWarning] {
         let repeating = state.withLock { state in zip(sinks, state.lines).filter(\.1.mayRepeat).map(\.0.name)
         }
