@@ -23,6 +23,15 @@ struct Field {
     /// The arguments that identify the field to the reader and the writer.
     var identity: String { "\(key), number: \(number.map(String.init) ?? "nil")" }
 
+    /// The name of the type that holds the keys of a case's associated values.
+    var payloadKeys: String { name.prefix(1).uppercased() + name.dropFirst() + "CodingKeys" }
+
+    /// The label of a `switch` that binds a case's associated values to `value0`, `value1` and so on.
+    var pattern: String {
+        let bindings = payload.indices.map { "let value\($0)" }.joined(separator: ", ")
+        return "case .`\(name)`\(payload.isEmpty ? "" : "(\(bindings))"):"
+    }
+
     /// Splits before an uppercase letter, keeping an acronym whole: `baseURLPath` is `base_url_path`.
     static func snakeCase(_ name: String) -> String {
         let letters = Array(name)

@@ -38,7 +38,7 @@ struct Schema {
         let count = fields.count
         fields = try applyKeys("CodingKeys", to: fields)
         guard kind == .structure || fields.count == count else { throw refusal("needs a key for every case") }
-        if declaresKeys, options.contains("snakeCase") {
+        if declares(keys: "CodingKeys"), options.contains("snakeCase") {
             throw refusal("takes .snakeCase or CodingKeys, not both")
         }
         if options.contains("fieldNumbers"), fields.contains(where: { $0.number == nil }) {
@@ -46,8 +46,11 @@ struct Schema {
         }
     }
 
-    var declaresKeys: Bool { keys("CodingKeys") != nil }
     var isRustEnum: Bool { options.contains("rustEnum") }
+    /// Whether an option makes the bytes differ from those that Codable's containers write.
+    var hasLayout: Bool { options.contains { $0 != "snakeCase" } }
+
+    func declares(keys name: String) -> Bool { keys(name) != nil }
 
     /// The argument with the options, in which `isArray` overrides the type's own choice.
     func optionsArgument(isArray: Bool? = nil) -> String {
@@ -114,7 +117,7 @@ struct Schema {
             value.initialValue = parameter.defaultValue?.value.trimmedDescription
             return value
         }
-        variant.payload = try applyKeys(capitalized + "CodingKeys", to: payload)
+        variant.payload = try applyKeys(variant.payloadKeys, to: payload)
         guard variant.payload.map(\.name) == payload.map(\.name) else {
             throw refusal("needs a key for every value of \(name), in their order")
         }

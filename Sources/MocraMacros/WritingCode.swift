@@ -3,7 +3,11 @@
 struct WritingCode {
     let schema: Schema
 
-    var body: String {
+    var declaration: String {
+        "public func write(messagePack writer: inout MessagePackWriter) throws {\n\(body)\n}"
+    }
+
+    private var body: String {
         guard schema.kind == .structure else {
             return "switch self {\n\(schema.fields.lines { write($1) })\n}"
         }
@@ -14,8 +18,7 @@ struct WritingCode {
     private func write(_ variant: Field) -> String {
         let payload = variant.payload
         let values = payload.indices.map { "value\($0)" }
-        let bindings = values.map { "let " + $0 }.joined(separator: ", ")
-        let pattern = "case .`\(variant.name)`\(payload.isEmpty ? "" : "(\(bindings))"):"
+        let pattern = variant.pattern
         if schema.isRustEnum, payload.isEmpty { return "\(pattern)\nwriter.write(\(variant.key))" }
         let options = schema.optionsArgument(isArray: schema.isRustEnum && payload.isTuple ? true : nil)
         let contents =

@@ -35,3 +35,24 @@ extension Flags: OptionSet {}
 extension Hidden {
     enum CodingKeys: String, CodingKey { case id = "ID" }
 }
+
+// Expected: redeclaration of 'init(from:)'
+@MessagePack enum Lenient: String { case known, unknown }
+
+extension Lenient {
+    init(from decoder: any Decoder) throws { self = .unknown }
+}
+
+// Expected: redeclaration of 'encode(to:)'
+@MessagePack struct Redacted: Codable { var secret: String }
+
+extension Redacted {
+    func encode(to encoder: any Encoder) throws {}
+}
+
+// Expected: redeclaration of 'BanCodingKeys'
+@MessagePack enum Renamed { case ban(id: Int) }
+
+extension Renamed {
+    enum BanCodingKeys: String, CodingKey { case id = "ID" }
+}

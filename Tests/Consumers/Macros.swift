@@ -2,7 +2,7 @@
 import Foundation
 import MocraMessagingFoundation
 
-/// Takes the synthesized Codable route, even for a type that has the direct one.
+/// Calls a type's Codable conformance, as wrappers do, even if it has the direct one.
 struct ThroughCodable<Value: Codable>: Codable {
     let value: Value
 
@@ -34,6 +34,23 @@ func has<Value: Codable & Equatable>(_ value: Value, form: some Encodable, line:
     let bytes = try MessagePackEncoder(.interoperable).encode(form)
     try expect(MessagePackEncoder().encode(value) == bytes, line: line)
     try expect(MessagePackDecoder().decode(Value.self, from: bytes) == value, line: line)
+    try expect(MessagePackEncoder().encode(ThroughCodable(value)) == bytes, line: line)
+    try expect(
+        MessagePackDecoder().decode(ThroughCodable<Value>.self, from: bytes).value == value, line: line)
+    try expect(JSONDecoder().decode(Value.self, from: JSONEncoder().encode(value)) == value, line: line)
+}
+
+/// `twin` is the same value in a type whose conformance the compiler has synthesized.
+func matches<Value: Codable & Equatable>(_ value: Value, twin: some Encodable, line: UInt = #line) throws {
+    let json = JSONEncoder()
+    json.outputFormatting = .sortedKeys
+    try expect(json.encode(value) == json.encode(twin), line: line)
+    try expect(JSONDecoder().decode(Value.self, from: json.encode(twin)) == value, line: line)
+    var encoder = MessagePackEncoder(.interoperable)
+    for isArray in [false, true] {
+        encoder.writesStructsAsArrays = isArray
+        try expect(encoder.encode(value) == encoder.encode(twin), line: line)
+    }
 }
 
 func read<Value: Decodable>(_ type: Value.Type, _ form: some Encodable) throws -> Value {
@@ -98,6 +115,58 @@ try bothRoutesAgree(on: Empty())
 try bothRoutesAgree(on: [Flags(rawValue: 3)])
 try bothRoutesAgree(on: Numbered(id: 7, cents: 250))
 try bothRoutesAgree(on: Numbered(id: 7))
+
+enum Synthesized {
+    enum Level: String, Codable { case low, high }
+    struct Empty: Codable {}
+
+    indirect enum Shape: Codable {
+        case point
+        case circle(radius: Double, name: String? = nil)
+        case pair(Shape, _ count: Int)
+    }
+
+    struct Mixed: Codable {
+        var description: String
+        var level: Level?
+        var size: Int?
+        let version = 2
+        var bytes: [UInt8] = [1]
+        enum CodingKeys: String, CodingKey { case level = "l", description, size, version, bytes }
+    }
+}
+
+@MessagePack struct Mixed: Equatable {
+    var description: String
+    var level: Level?
+    var size: Int?
+    let version = 2
+    var bytes: [UInt8] = [1]
+    enum CodingKeys: String, CodingKey { case level = "l", description, size, version, bytes }
+}
+
+@MessagePack enum Outcome<Value: Codable & Equatable>: Equatable {
+    case done(value: Value)
+    case other(id: Int)
+    enum OtherCodingKeys: String, CodingKey { case id = "ID" }
+}
+
+try matches(Empty(), twin: Synthesized.Empty())
+try matches(Shape.pair(.circle(radius: 2), 3), twin: Synthesized.Shape.pair(.circle(radius: 2), 3))
+try matches(
+    [Shape.point, .circle(radius: 1, name: "a")],
+    twin: [Synthesized.Shape.point, .circle(radius: 1, name: "a")])
+try matches(Mixed(description: "a"), twin: Synthesized.Mixed(description: "a"))
+try matches(
+    Mixed(description: "", level: .low, size: 1),
+    twin: Synthesized.Mixed(description: "", level: .low, size: 1))
+try has(Outcome<Int>.other(id: 1), form: ["other": ["ID": 1]])
+try has(Outcome.done(value: "a"), form: ["done": ["value": "a"]])
+try expect(
+    JSONDecoder().decode(Mixed.self, from: Data(#"{"description":"a"}"#.utf8)) == Mixed(description: "a"))
+expect((try? JSONDecoder().decode(Mixed.self, from: Data("{}".utf8))) == nil)
+expect((try? JSONDecoder().decode(Bare.self, from: Data(#"{"one":{},"default":{}}"#.utf8))) == nil)
+expect((try? JSONDecoder().decode(Level.self, from: Data(#""middle""#.utf8))) == nil)
 
 @MessagePack(.snakeCase) struct Job: Equatable { var baseURLPath = "/" }
 

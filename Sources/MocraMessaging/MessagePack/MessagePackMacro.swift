@@ -3,9 +3,86 @@
 ///
 /// `CodingKeys` in the type's body rename, number, order or leave out fields, as they do for `Codable`. A
 /// missing field keeps its property's initial value, except that a missing optional is nil.
-@attached(member, conformances: RawRepresentable, names: named(CodingKeys), named(init(messagePack:)))
+@attached(member, conformances: RawRepresentable, names: arbitrary)
 @attached(
-    extension, conformances: MessagePackCodable, names: named(init(messagePack:)), named(write(messagePack:)))
+    extension, conformances: MessagePackCodable, names: named(init(messagePack:)), named(write(messagePack:)),
+    named(init(from:)), named(encode(to:)))
 public macro MessagePack(_ options: MessagePackOptions...) =
     #externalMacro(module: "MocraMacros", type: "MessagePackMacro")
+
+/// Reads and writes Codable's containers, for code that `@MessagePack` generates.
+///
+/// A macro cannot tell whether a field is optional, so overloads decide.
+public enum MessagePackContainers {
+    /// Whether the decoder belongs to a `MessagePackDecoder`.
+    public static func isMessagePack(decoder: any Decoder) -> Bool { decoder is ValueDecoder }
+
+    /// Whether the encoder belongs to a `MessagePackEncoder`.
+    public static func isMessagePack(encoder: any Encoder) -> Bool { encoder is ValueEncoder }
+
+    /// Reads a required field.
+    @_disfavoredOverload
+    public static func read<Key, Value: Decodable>(_ fields: KeyedDecodingContainer<Key>, _ key: Key) throws
+        -> Value
+    {
+        try fields.decode(Value.self, forKey: key)
+    }
+
+    /// Reads an optional field.
+    public static func read<Key, Value: Decodable>(_ fields: KeyedDecodingContainer<Key>, _ key: Key) throws
+        -> Value?
+    {
+        try fields.decodeIfPresent(Value.self, forKey: key)
+    }
+
+    /// Reads a field that has a default.
+    public static func read<Key, Value: Decodable>(
+        _ fields: KeyedDecodingContainer<Key>, _ key: Key, default value: Value
+    ) throws -> Value {
+        try fields.contains(key) ? fields.decode(Value.self, forKey: key) : value
+    }
+
+    /// An absent optional is nil whatever its default, because that is how nil is written.
+    public static func read<Key, Value: Decodable>(
+        _ fields: KeyedDecodingContainer<Key>, _ key: Key, default value: Value?
+    ) throws -> Value? {
+        try fields.decodeIfPresent(Value.self, forKey: key)
+    }
+
+    /// Writes a required field.
+    public static func write<Key, Value: Encodable>(
+        _ value: Value, _ fields: inout KeyedEncodingContainer<Key>, _ key: Key
+    ) throws {
+        try fields.encode(value, forKey: key)
+    }
+
+    /// Writes an optional field, unless it is nil.
+    public static func write<Key, Value: Encodable>(
+        _ value: Value?, _ fields: inout KeyedEncodingContainer<Key>, _ key: Key
+    ) throws {
+        try fields.encodeIfPresent(value, forKey: key)
+    }
+
+    /// The key of an enum's case.
+    public static func onlyKey<Key>(of cases: KeyedDecodingContainer<Key>) throws -> Key {
+        let keys = cases.allKeys
+        guard keys.count == 1 else {
+            let text = "an enum needs exactly one key that names a case"
+            throw DecodingError.dataCorrupted(.init(codingPath: cases.codingPath, debugDescription: text))
+        }
+        return keys[0]
+    }
+
+    /// Reads an enum from its raw value.
+    public static func readRaw<Value: RawRepresentable>(from decoder: any Decoder) throws -> Value
+    where Value.RawValue: Decodable {
+        let container = try decoder.singleValueContainer()
+        let raw = try container.decode(Value.RawValue.self)
+        guard let value = Value(rawValue: raw) else {
+            let text = "\(raw) is no \(Value.self)"
+            throw DecodingError.dataCorruptedError(in: container, debugDescription: text)
+        }
+        return value
+    }
+}
 #endif
