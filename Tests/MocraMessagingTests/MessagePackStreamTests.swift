@@ -20,6 +20,21 @@ struct MessagePackStreamTests {
         #expect(found == values)
     }
 
+    @Test("long values that share pieces with their neighbours arrive whole")
+    func longValues() throws {
+        let values = [300_000, 1, 5_000, 70_000].map { count in
+            [(0..<count).map { UInt8($0 % 251) }, [7]]
+        }
+        let bytes = try values.flatMap(MessagePackEncoder().encode)
+        var stream = MessagePackStreamDecoder()
+        var found: [[[UInt8]]] = []
+        for start in stride(from: 0, to: bytes.count, by: 4_096) {
+            stream.append(bytes[start...].prefix(4_096))
+            while let value = try stream.next([[UInt8]].self) { found.append(value) }
+        }
+        #expect(found == values)
+    }
+
     @Test("a message over the limit is refused from its header", arguments: [[0xa4], [0x94], [0x92, 0xcd]])
     func limit(header: [UInt8]) throws {
         var stream = MessagePackStreamDecoder(messageBytesMax: 4)

@@ -32,6 +32,11 @@ public struct MessagePackStreamDecoder: Sendable {
             buffer = Array(buffer[start...])
             discardConsumed()
         }
+        // A header has announced a long value. Make room for it in one step, but only after part of it has
+        // arrived, so that a false length reserves little. The margin is for what follows the value.
+        if scanned > buffer.capacity, buffer.count >= scanned / 32 {
+            buffer.reserveCapacity(max(scanned + scanned / 8, 2 * buffer.capacity))
+        }
         let copied: Void? = bytes.withContiguousStorageIfAvailable { unsafe buffer.append(contentsOf: $0) }
         if copied == nil { buffer.append(contentsOf: bytes) }
     }
@@ -68,6 +73,7 @@ public struct MessagePackStreamDecoder: Sendable {
     }
 
     private mutating func scan() throws(MessagePackError) {
+        guard scanned < buffer.count else { return }
         let bytes = buffer
         var reader = MessagePackReader(bytes.span, limits: decoder.limits)
         reader.position = scanned
