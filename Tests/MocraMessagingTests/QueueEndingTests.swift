@@ -17,6 +17,15 @@ struct QueueEndingTests {
         #expect(try await queue.receive(until: .now) == nil)
     }
 
+    @Test("a deadline that is centuries away just waits")
+    func distantDeadline() async throws {
+        let queue = BoundedQueue<Int>(capacity: 1)
+        async let received = queue.receive(until: .now + .seconds(Int.max))
+        #expect(try await eventually { queue.statistics.receiveWaitCount == 1 })
+        try await queue.send(1)
+        #expect(try await received == 1)
+    }
+
     @Test("deadlines that race with arrivals lose no element")
     func races() async throws {
         let queue = BoundedQueue<Int>(capacity: 1)

@@ -44,7 +44,8 @@ extension BoundedQueue where Element: ~Copyable {
         let wait = state.withLock { $0.begin(.receiver) }
         let timer = deadline.map { deadline in
             Task {
-                try await Task.sleep(until: deadline)
+                // `Task.sleep` traps on a deadline that is centuries away.
+                try await Task.sleep(until: Swift.min(deadline, .now + .seconds(100 * 365 * 86_400)))
                 state.withLock { $0.cancel(wait) }.resumeAll()
             }
         }

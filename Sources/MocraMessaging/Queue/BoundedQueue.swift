@@ -138,9 +138,21 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
 
     /// Moves the element from `slot` into the queue, waiting for space. If it is refused, returns the reason
     /// and leaves the element in `slot`.
-    @inlinable
+    ///
+    /// This and `receive` are small enough to inline, so a call that need not wait makes no async frame.
+    @inlinable @inline(__always)
     func deliver(_ slot: inout Element?, bytes: Int, lane: Int) async -> QueueRefusal? {
         var refusal: QueueRefusal?
+        guard let wait = pushOrBegin(&slot, bytes: bytes, lane: lane, &refusal) else { return refusal }
+        let late = await finishSending(wait, &slot)
+        keepCallerIsolation()
+        return late
+    }
+
+    @inlinable
+    func pushOrBegin(_ slot: inout Element?, bytes: Int, lane: Int, _ refusal: inout QueueRefusal?)
+        -> QueueWait<Element>?
+    {
         var wait: QueueWait<Element>?
         let woken = state.withLock { state in
             refusal = state.push(&slot, bytes: bytes, lane: lane)
@@ -152,7 +164,11 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
             return state.settle()
         }
         woken.resumeAll()
-        guard let wait else { return refusal }
+        return wait
+    }
+
+    @inlinable
+    func finishSending(_ wait: QueueWait<Element>, _ slot: inout Element?) async -> QueueRefusal? {
         await suspend(wait)
         return state.withLock { state in
             let waiter = wait.waiter
@@ -187,18 +203,31 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
     ///
     /// Nil when the queue is closed and drained, or when the task is cancelled. A cancelled task can still
     /// call `tryReceive`.
-    @inlinable
+    @inlinable @inline(__always)
     public func receive() async -> Element? {
         guard !Task.isCancelled else { return nil }
-        var element: Element?
         var wait: QueueWait<Element>?
+        let element = takeOrBegin(&wait)
+        guard let wait else { return element }
+        let late = await finishReceiving(wait)
+        keepCallerIsolation()
+        return late
+    }
+
+    @inlinable
+    func takeOrBegin(_ wait: inout QueueWait<Element>?) -> Element? {
+        var element: Element?
         let woken = state.withLock { state in
             element = state.machine.take()
             if element == nil { wait = state.begin(.receiver) }
             return state.settle()
         }
         woken.resumeAll()
-        guard let wait else { return element }
+        return element
+    }
+
+    @inlinable
+    func finishReceiving(_ wait: QueueWait<Element>) async -> Element? {
         await suspend(wait)
         return state.withLock { state in
             let element = wait.waiter.element.take()

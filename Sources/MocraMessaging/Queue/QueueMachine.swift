@@ -169,7 +169,9 @@ package struct QueueMachine<Element: ~Copyable>: ~Copyable {
     @inlinable
     package mutating func take() -> Element? {
         if slots.count == 0 { return nil }
-        let chain = detach(atMost: 1)
+        var chain = QueueChain()
+        slots.detach(1, from: turns.lane(occupied: slots.occupied), onto: &chain)
+        turns.advance(by: 1)
         giveBack(chain)
         // The slot is already free, but cannot be reused before this returns. This saves a second move.
         return unsafe (slots.places.elements + chain.first).move()

@@ -154,7 +154,7 @@ struct QueueSlots<Element: ~Copyable>: ~Copyable {
     // MARK: In
 
     /// Appends `count` free slots to a chain, for elements of `bytes` each.
-    @inlinable
+    @inlinable @inline(__always)
     mutating func claim(_ count: Int, bytes: Int, onto chain: inout QueueChain) {
         precondition(count <= capacity - used, "an element is added only where there is room")
         var left = count
@@ -225,7 +225,7 @@ struct QueueSlots<Element: ~Copyable>: ~Copyable {
     // MARK: Out
 
     /// Moves a lane's oldest `removed` slots to the end of a chain.
-    @inlinable
+    @inlinable @inline(__always)
     mutating func detach(_ removed: Int, from lane: Int, onto chain: inout QueueChain) {
         let there = count(lane: lane)
         precondition(removed > 0 && removed <= there, "what is taken is there")

@@ -111,8 +111,13 @@ struct QueueWaiterList<Element: ~Copyable & Sendable>: ~Copyable, Sendable {
     }
 
     /// Resumes every waiter of the list, in order. Called without the lock.
-    @inlinable
+    @inlinable @inline(__always)
     consuming func resumeAll() {
+        if !isEmpty { resumeEach() }
+    }
+
+    @inlinable
+    mutating func resumeEach() {
         while let waiter = popFirst() {
             guard let continuation = unsafe waiter.continuation else { continue }
             unsafe waiter.continuation = nil
