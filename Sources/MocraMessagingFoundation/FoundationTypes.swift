@@ -19,19 +19,20 @@ final class FoundationTypes: MessagePackForeignTypes {
             || type == Decimal.self
     }
 
-    func date(in wrapper: Any, seconds: Double) -> (any Encodable)? {
-        // The search is breadth-first and bounded, since a wrapper may also refer to a large graph.
+    func dates(in wrapper: Any, extraValues: Int) -> [Double: any Encodable] {
+        var dates: [Double: any Encodable] = [:]
         var values = [wrapper]
         var index = 0
         while index < values.count {
             if type(of: values[index]) != Date.self {
-                values += Mirror(reflecting: values[index]).children.prefix(32 - values.count).map(\.value)
-            } else if let date = values[index] as? Date, date.timeIntervalSinceReferenceDate == seconds {
-                return date
+                let room = 32 + extraValues - values.count
+                values += Mirror(reflecting: values[index]).children.prefix(room).map(\.value)
+            } else if let date = values[index] as? Date {
+                dates[date.timeIntervalSinceReferenceDate] = date
             }
             index += 1
         }
-        return nil
+        return dates
     }
 
     func dateSeconds(_ reader: inout MessagePackReader) -> Double? {

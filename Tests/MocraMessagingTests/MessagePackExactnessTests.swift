@@ -18,6 +18,23 @@ private struct Wrapper<Value: Codable & Equatable>: Codable, Equatable {
     func encode(to encoder: any Encoder) throws { try value.encode(to: encoder) }
 }
 
+/// Passes each value a `superEncoder`, as lists of mixed types often do.
+private struct Lender<Value: Codable & Equatable>: Codable, Equatable {
+    var values: [Value] = []
+
+    init(_ values: [Value]) { self.values = values }
+
+    init(from decoder: any Decoder) throws {
+        var list = try decoder.unkeyedContainer()
+        while !list.isAtEnd { values.append(try Value(from: list.superDecoder())) }
+    }
+
+    func encode(to encoder: any Encoder) throws {
+        var list = encoder.unkeyedContainer()
+        for value in values { try value.encode(to: list.superEncoder()) }
+    }
+}
+
 private struct Order: Codable, Equatable {
     var id = 7
     var cents = 250
@@ -126,6 +143,34 @@ struct MessagePackExactnessTests {
         let released = try encoder.encode(date.timeIntervalSinceReferenceDate)
         #expect(try decoder.decode(Wrapper<Date>.self, from: released).value == date)
         #expect(refuses(Wrapper<Double>.self, try encoder.encode(date)))
+    }
+
+    @Test("dates and numbers keep their types through superEncoder", arguments: [0, 1, 2])
+    func lentDates(index: Int) throws {
+        let mode = [MessagePackMode.standard, .interoperable, .serde][index]
+        let encoder = MessagePackEncoder(mode)
+        let dates = (0..<100).map { date + Double($0) }
+        let numbers = dates.map(\.timeIntervalSinceReferenceDate)
+        let bytes = try encoder.encode([Lender(dates), Lender([date])])
+        #expect(try bytes == encoder.encode([dates, [date]]))
+        #expect(try MessagePackDecoder(mode).decode(from: bytes) == [Lender(dates), Lender([date])])
+        #expect(try encoder.encode(Lender(numbers)) == encoder.encode(numbers))
+        #expect(try decoder.decode(from: encoder.encode(numbers)) == Lender(numbers))
+        #expect(try decoder.decode(from: encoder.encode(numbers)) == Lender(dates))
+        #expect(refuses(Lender<Double>.self, try self.encoder.encode(dates)))
+    }
+
+    @Test("the serde mode refuses a date that a closure wrote as a number, and reads such a Double")
+    func dateBehindClosure() throws {
+        struct Opaque: Encodable {
+            let write: (any Encoder) throws -> Void
+
+            func encode(to encoder: any Encoder) throws { try write(encoder) }
+        }
+        let bytes = try MessagePackEncoder(.serde).encode(Opaque(write: date.encode))
+        #expect(throws: DecodingError.self) { try MessagePackDecoder(.serde).decode(Date.self, from: bytes) }
+        let number = try MessagePackEncoder(.serde).encode(Opaque(write: 1.5.encode))
+        #expect(try MessagePackDecoder(.serde).decode(Wrapper<Double>.self, from: number).value == 1.5)
     }
 
     @Test("a duration keeps Swift's form", arguments: [Duration.zero, .seconds(90.5), .seconds(-1e9) / 7])

@@ -198,7 +198,7 @@ struct SingleDecoder: SingleValueDecodingContainer {
     func decodeNil() -> Bool { decoder.source.isNil(decoder.index) }
     func decode(_ type: Bool.Type) throws -> Bool { try scalar() }
     func decode(_ type: String.Type) throws -> String { try scalar() }
-    func decode(_ type: Double.Type) throws -> Double { try decoder.dateSeconds ?? scalar() }
+    func decode(_ type: Double.Type) throws -> Double { try decoder.onlyDouble() }
     func decode(_ type: Float.Type) throws -> Float { try scalar() }
     func decode(_ type: Int.Type) throws -> Int { try scalar() }
     func decode(_ type: Int8.Type) throws -> Int8 { try scalar() }

@@ -185,7 +185,7 @@ struct SingleEncoder: SingleValueEncodingContainer {
     func encode(_ value: String) { only().put(value) }
     func encode(_ value: Double) {
         only().put(value)
-        encoder.onlyNumber = value
+        encoder.noteOnly(value)
     }
     func encode(_ value: Float) { only().put(value) }
     func encode(_ value: Int) { only().put(value) }

@@ -21,8 +21,8 @@ public struct MessagePackDecoder: Sendable {
     /// Whether a field's position in an array is the integer of its `CodingKey`, if it has one.
     public var usesFieldNumbers = false
     /// Whether a number may stand for a `Date`, although it does not name its epoch or unit. The standard
-    /// mode has no other form, and ignores this.
-    public var readsDatesFromNumbers = true
+    /// mode has no other form, and ignores this. The default is true, except in the serde mode.
+    public var readsDatesFromNumbers: Bool
 
     let mode: MessagePackMode
 
@@ -36,6 +36,7 @@ public struct MessagePackDecoder: Sendable {
         self.mode = mode
         self.limits = limits
         readsStructsFromArrays = mode.isInteroperable
+        readsDatesFromNumbers = !mode.isSerde
     }
 
     /// Decodes the single value in `input`. Trailing bytes are an error.

@@ -38,8 +38,11 @@ package protocol MessagePackForeignTypes: AnyObject, Sendable {
         _ type: Value.Type, from reader: inout MessagePackReader, _ settings: MessagePackDecoder
     ) throws -> Value?
 
-    /// The date among a wrapper's properties whose own Codable form is `seconds`.
-    func date(in wrapper: Any, seconds: Double) -> (any Encodable)?
+    /// The dates among a wrapper's properties, by their own Codable form, which is seconds since 2001.
+    ///
+    /// A wrapper may also refer to a large graph, so the search is breadth-first and visits at most
+    /// `extraValues` more values than a small wrapper has.
+    func dates(in wrapper: Any, extraValues: Int) -> [Double: any Encodable]
 
     /// The Codable form of the date that the reader is at, if it is at one.
     func dateSeconds(_ reader: inout MessagePackReader) -> Double?

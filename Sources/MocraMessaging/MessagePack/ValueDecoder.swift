@@ -9,7 +9,9 @@ final class ValueDecoder: Decoder {
     private(set) var elementCount = 0
     var fields = FieldIndex()
     /// What a request for a `Double` gets in place of a timestamp. See `makeDateWrapper`.
-    private(set) var dateSeconds: Double?
+    private var dateSeconds: Double?
+    /// The dates that this value has read as a `Double` through `superDecoder`, and so must hold.
+    private var lentDates: [(offset: Int, seconds: Double)]?
     private var parent: ValueDecoder?
     private var key: (any CodingKey)?
     private let depth: Int
@@ -52,6 +54,19 @@ final class ValueDecoder: Decoder {
         } catch {
             throw located(error, Value.self, under: path(key()))
         }
+    }
+
+    /// Reads this value as a `Double`, which is also all that `Date(from:)` asks for.
+    func onlyDouble() throws -> Double {
+        if let dateSeconds { return dateSeconds }
+        guard valueType == nil, let foreign = source.settings.mode.foreignTypes,
+            let seconds = source.read(index, { foreign.dateSeconds(&$0) }),
+            let owner = sequence(first: self, next: { $0.parent }).first(where: { $0.valueType != nil })
+        else { return try scalar(at: index, nil) }
+        var dates = owner.lentDates.take() ?? []
+        dates.append((offset, seconds))
+        owner.lentDates = dates
+        return seconds
     }
 
     func decode<Value: Decodable>(
@@ -121,10 +136,21 @@ final class ValueDecoder: Decoder {
         do {
             let value = try Value(from: self)
             if let failure = source.failure { throw failure }
+            if lentDates != nil { try checkLentDates(in: value) }
             return value
         } catch {
             fieldKeys = outerKeys
+            lentDates = nil
             throw source.failure ?? error
+        }
+    }
+
+    @inline(never)
+    private func checkLentDates<Value>(in value: Value) throws {
+        let extraValues = 16 * (source.values[index].next - index)
+        let dates = source.settings.mode.foreignTypes?.dates(in: value, extraValues: extraValues)
+        for (offset, seconds) in lentDates.take() ?? [] where dates?[seconds] == nil {
+            throw corrupted("expected a number, but found a date", at: offset, path: codingPath)
         }
     }
 
@@ -148,7 +174,7 @@ final class ValueDecoder: Decoder {
         {
             dateSeconds = seconds
             defer { dateSeconds = nil }
-            if let value = try? initialize(type), foreign.date(in: value, seconds: seconds) != nil {
+            if let value = try? initialize(type), foreign.dates(in: value, extraValues: 0)[seconds] != nil {
                 return value
             }
         }
@@ -159,7 +185,7 @@ final class ValueDecoder: Decoder {
     private func makeUnlessDate<Value: Decodable>(_ type: Value.Type) throws -> Value {
         let value = try initialize(type)
         guard let seconds = source.read(index, { try? $0.readDouble() }),
-            source.settings.mode.foreignTypes?.date(in: value, seconds: seconds) != nil
+            source.settings.mode.foreignTypes?.dates(in: value, extraValues: 0)[seconds] != nil
         else { return value }
         throw corrupted(MessagePackValueError.numericDate.reason, at: offset, path: codingPath)
     }

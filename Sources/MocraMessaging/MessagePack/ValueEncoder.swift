@@ -8,7 +8,9 @@ final class ValueEncoder: Encoder {
     /// The previous element's encoder, if nothing has retained it.
     private var spare: ValueEncoder?
     /// Set if the whole value is one `Double`, which may have come from a wrapped `Date`.
-    var onlyNumber: Double?
+    private var onlyNumber: Double?
+    /// The same for the values that this one wrote through `superEncoder`.
+    private var lentNumbers: [(head: Int, seconds: Double)] = []
     /// The last type found to be just a number, so that an array of them is inspected once.
     private var numberType: Any.Type?
     /// The value's type, or nil for a nested container.
@@ -141,6 +143,16 @@ final class ValueEncoder: Encoder {
     func put(_ value: Double) { buffer.put(in: head) { $0.write(value) } }
     func put(_ value: String) { buffer.put(in: head, value) }
 
+    /// Records that this encoder's whole value is `number`, with the nearest encoder that knows its value.
+    func noteOnly(_ number: Double) {
+        if valueType != nil {
+            onlyNumber = number
+        } else if buffer.settings.mode.isInteroperable {
+            let owner = sequence(first: self) { $0.parent }.first { $0.valueType != nil }
+            owner?.lentNumbers.append((head, number))
+        }
+    }
+
     func put(_ value: some FixedWidthInteger) {
         buffer.put(in: head) { $0.write(anyWidth: value) }
     }
@@ -177,16 +189,31 @@ final class ValueEncoder: Encoder {
         valueType = Value.self
         try value.encode(to: self)
         if let seconds = onlyNumber.take() { try replaceWrappedDate(in: value, seconds: seconds) }
+        if !lentNumbers.isEmpty { try replaceLentDates(in: value) }
     }
 
     /// A wrapper that calls `Date.encode(to:)` itself shows the encoder only the seconds since 2001.
     @inline(never)
     private func replaceWrappedDate<Value>(in value: Value, seconds: Double) throws {
         guard let foreign = buffer.settings.mode.foreignTypes, numberType != Value.self else { return }
-        guard let date = foreign.date(in: value, seconds: seconds) else {
+        guard let date = foreign.dates(in: value, extraValues: 0)[seconds] else {
             if _isPOD(Value.self), MemoryLayout<Value>.size <= 8 { numberType = Value.self }
             return
         }
+        try replaceNumber(with: date)
+    }
+
+    @inline(never)
+    private func replaceLentDates<Value>(in value: Value) throws {
+        defer { lentNumbers = [] }
+        let extraValues = 8 * (buffer.pieces.count - head)
+        let dates = buffer.settings.mode.foreignTypes?.dates(in: value, extraValues: extraValues)
+        for (head, seconds) in lentNumbers {
+            if let date = dates?[seconds] { try child(at: head, nil).replaceNumber(with: date) }
+        }
+    }
+
+    private func replaceNumber(with date: any Encodable) throws {
         buffer.pieces[head].start = buffer.pieces[head].end
         buffer.pieces[head].shape = .nothing
         try encodeOnly(date)
