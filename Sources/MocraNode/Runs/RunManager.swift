@@ -316,23 +316,11 @@ actor RunManager: RunDispatcher {
     /// Starts the run in a separate task, because a task keeps the memory of its deepest call until it ends.
     private func execute(_ run: ActiveRun) async {
         guard let engine = await Task(operation: { await start(run) }).value else { return }
-        let clock = run.record.job == nil ? nil : Task { await keepTime(of: run.record) }
+        let clock = run.record.job == nil ? nil : Task { await JobClock.run(for: run.record, on: self) }
         await engine.waitForEnd()
         clock?.cancel()
         await clock?.value
         await finish(run, engine)
-    }
-
-    /// Stores how much of its time limit a job has used, until the task is cancelled.
-    private func keepTime(of record: RunRecord) async {
-        guard factory.job(of: record)?.settings.maxTimeMs != nil else { return }
-        let startedAt = LoopInstant.now()
-        while !Task.isCancelled {
-            // The sleep fails once the engine has ended, and the run's end then stores the time.
-            let isRunning = (try? await Task.sleep(for: .seconds(2))) != nil
-            table.note(record.id, usedMs: (record.usedMs ?? 0) + startedAt.milliseconds(to: .now()))
-            if isRunning { save(record.id) }
-        }
     }
 
     /// Creates and starts the run's engine. If that fails, it records the run's end and returns nil.

@@ -435,15 +435,7 @@ final class Outbox: Sendable {
         }
         let known = state.withLock { $0.lines[index].uploadedSequence }
         let last = if let known { known } else { await marks.lastUploadedRow(of: names[index], in: sink) }
-        return state.withLock { state in
-            state.lines[index].uploadedSequence = last
-            return entries.map { entry in
-                guard entry.sequence <= last, !entry.items.isEmpty else { return entry }
-                state.lines[index].progress.undeliveredItems -= entry.items.count
-                state.lines[index].lag.written(queuedAt: entry.queuedAt, at: .now())
-                return Entry(sequence: entry.sequence, items: ItemBatch())
-            }
-        }
+        return state.withLock { $0.lines[index].dropItems(of: entries, through: last) }
     }
 
     /// If the sink is the `follower`, waits for the other sinks.
@@ -604,10 +596,4 @@ final class Outbox: Sendable {
             }
         }
     }
-}
-
-/// Discards all items.
-struct NoSink: Sink {
-    func write(_ items: ItemBatch) async throws(SinkError) {}
-    func close() async throws(SinkError) {}
 }

@@ -39,6 +39,17 @@ struct OutboxLine {
         return entries
     }
 
+    /// Empties the entries up to a row that an earlier engine has uploaded.
+    mutating func dropItems(of taken: [OutboxEntry], through sequence: UInt64) -> [OutboxEntry] {
+        uploadedSequence = sequence
+        return taken.map { entry in
+            guard entry.sequence <= sequence, !entry.items.isEmpty else { return entry }
+            progress.undeliveredItems -= entry.items.count
+            lag.written(queuedAt: entry.queuedAt, at: .now())
+            return OutboxEntry(sequence: entry.sequence, items: ItemBatch())
+        }
+    }
+
     mutating func committed() {
         progress.checkpoints += 1
         progress.undeliveredItems -= progress.items - exchange(&committedItems, with: progress.items)
