@@ -222,6 +222,28 @@ struct ControlMachineTests {
         #expect(control.apply(.cancel(run: "z", time: "t")) == .unknownRun)
     }
 
+    @Test func aStoppedRunOutlastsRetentionAndSnapshotsUntilItResumes() throws {
+        var control = Control()
+        control.join(1)
+        control.apply(.raiseVersion(to: CommandVersion.steering))
+        control.apply(.setPaused(scope: "namespace", isPaused: true))
+        for id in ["stopped", "cancelled"] { control.submit(id) }
+        let queued = try #require(control.machine.runs["stopped"]).revision
+        #expect(control.apply(.stop(run: "stopped", from: queued, record: "[]")) == .done)
+        control.apply(.cancel(run: "cancelled", time: "t"))
+        control.pass(ms: 120_000)
+        control.machine = try ControlCodec.decode(ControlCodec.json(control.machine))
+        #expect(Array(control.machine.runs.all.keys) == ["stopped"])
+        #expect(
+            control.apply(.change(run: "stopped", from: queued, record: "{}", effect: .resumes)) == .stale)
+        let stopped = try #require(control.machine.runs["stopped"]).revision
+        control.apply(.change(run: "stopped", from: stopped, record: "{}", effect: .resumes))
+        control.apply(.setPaused(scope: "namespace", isPaused: false))
+        #expect(control.report("stopped", .ended) == .done)
+        control.pass(ms: 120_000)
+        #expect(control.machine.runs.all.isEmpty)
+    }
+
     @Test func aFullRunQueueRefusesANewRunOrShedsOneOfLowerPriority() {
         var control = Control()
         control.join(1)

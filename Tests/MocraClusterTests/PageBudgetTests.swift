@@ -20,7 +20,7 @@ import Testing
             let round = shards.indices.map { index -> PageAllowance.Usage? in
                 if chance(0.05) { shards[index] = PageAllowance(used: shards[index].usage.used) }
                 if chance(0.1) { return nil }
-                _ = shards[index].setCeiling(machine.ceilings[index])
+                machine.send(to: shards[index], index)
                 return chance(0.1) ? nil : shards[index].usage
             }
             machine.observe(round)
@@ -29,5 +29,35 @@ import Testing
             }
         }
         #expect(machine.isUsed && shards.reduce(0) { $0 + $1.usage.used } == limit)
+    }
+
+    @Test(arguments: [4, 16, 256]) func theOnlyShardWithWorkGetsItsPagesInFewRounds(count: Int) {
+        var machine = PageBudgetMachine(limit: 600, shards: count)
+        let shards = (0..<count).map { _ in PageAllowance(used: 0) }
+        var rounds = 0
+        while !machine.isUsed, rounds < 100 {
+            for (index, shard) in shards.enumerated() { machine.send(to: shard, index) }
+            for _ in 0..<50 { _ = shards[1].take() }
+            machine.observe(shards.map(\.usage))
+            rounds += 1
+        }
+        #expect(rounds <= 600 / 50 + 3 && shards[1].usage.used == 600)
+    }
+
+    @Test func aNewCoordinatorTakesNoPagesFromShardsWhileOneIsUnavailable() {
+        var machine = PageBudgetMachine(limit: 600, shards: 2)
+        let shard = PageAllowance(used: 0)
+        _ = shard.setCeiling(200)
+        for _ in 0..<5 {
+            machine.send(to: shard, 0)
+            #expect(shard.take() && shard.usage.ceiling == 200)
+            machine.observe([shard.usage, nil])
+        }
+    }
+}
+
+extension PageBudgetMachine {
+    fileprivate func send(to shard: PageAllowance, _ index: Int) {
+        if ceilings[index] != Self.unchanged { _ = shard.setCeiling(ceilings[index]) }
     }
 }

@@ -34,6 +34,18 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func aShardGoesToItsHeirAfterALossOrAStop(isKilled: Bool) {
+        var table = ShardTable(count: 12, key: [])
+        _ = settle(&table, live: [1, 2, 3], accepting: [1, 2, 3])
+        let own = table.shards.indices.filter { table.shards[$0].owner == 1 }
+        let heirs: [MemberID] = [3, 2, 3, 2]
+        for (index, heir) in zip(own, heirs) {
+            _ = table.apply(.setHeir(shard: index, member: 1, heir: heir), epoch: epoch(0))
+        }
+        _ = settle(&table, live: isKilled ? [2, 3] : [1, 2, 3], accepting: [2, 3])
+        #expect(own.map { table.shards[$0].owner } == heirs)
+    }
+
     @Test(arguments: [false, true]) func aRestartedNodeGetsItsShardsBack(isKilled: Bool) {
         var table = ShardTable(count: 12, key: [])
         let all: Set<MemberID> = [1, 2, 3]

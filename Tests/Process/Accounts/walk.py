@@ -86,6 +86,8 @@ class Victim:
             "POST /runs/{id}/cancel": Probe(f"/runs/{self.active}/cancel", 404),
             "POST /runs/{id}/retry-failed": Probe(f"/runs/{self.ended}/retry-failed", 404),
             "POST /runs/{id}/resume": Probe(f"/runs/{self.ended}/resume", 404),
+            "POST /runs/{id}/stop": Probe(f"/runs/{self.active}/stop", 404),
+            "DELETE /runs/{id}": Probe(f"/runs/{self.ended}", 404),
             "GET /why": Probe(f"/why?url={page}", 404),
             "GET /modules": Probe(
                 "/modules", 200, reveals=lambda body: any(each["active_runs"] for each in body["modules"])

@@ -36,8 +36,8 @@ def test_a_job_takes_its_lists_along_and_continues_after_its_limit(lab, place):
     assert "mocra: seeds.txt, line 80031" in first.stderr
     assert f"--attach {run} --max-pages 40" in first.stderr
     assert summary(fleet.submit("--attach", run, "--json"), 4)["pages"] == len(web.log) == 20
-    refused = fleet.submit("--attach", run, "--content", "text")
-    assert refused.returncode == 2 and "omit --content" in refused.stderr
+    refused = fleet.submit("--attach", run, "-o", "sink:jsonl")
+    assert refused.returncode == 2 and "omit --output" in refused.stderr
     last = fleet.submit("--attach", run, "--max-pages", "100", "--json", node=fleet.nodes[-1])
     expected = [url for url in web.urls() if f"//{web.addresses[29]}:" not in url]
     assert json.loads(last.stdout)["pages"] == 58, last.stderr

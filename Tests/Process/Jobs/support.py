@@ -19,7 +19,8 @@ class Fleet:
         self.lab, self.environment = lab, environment(store.endpoint) if store else {}
         keys = lab.directory / "keys"
         keys.touch(0o600)
-        keys.write_text(f"{JOBS_KEY} jobs\n{ACME_KEY} jobs accounts=acme\n{RIVAL_KEY} jobs accounts=rival\n")
+        bound = f"{ACME_KEY} jobs accounts=acme\n{RIVAL_KEY} jobs accounts=rival\n"
+        keys.write_text(f"{JOBS_KEY} jobs\nread-{KEY} read\n{bound}")
         config = merged({"jobs": {"enabled": True}, "api": {"api_key_file": keys}}, config)
         if not size:
             self.nodes = [lab.node("node", config)]
@@ -35,7 +36,7 @@ class Fleet:
         if shards:
             wait_balanced(self.cluster)
         for node in self.nodes:
-            wait_until("the command version", lambda node=node: node.status()["command_version"] >= 6)
+            wait_until("the command version", lambda node=node: node.status()["command_version"] >= 7)
             wait_until("a ready node", lambda node=node: node.get("/ready"))
 
     def flags(self, key=JOBS_KEY, node=None):

@@ -11,6 +11,7 @@ struct ShardRoutes: RouteGroup {
         var state: String
         var node: String?
         var successor: String?
+        var heir: String?
         var epoch: String?
         var journalRecords: UInt64
         var inTransit: Int
@@ -20,6 +21,7 @@ struct ShardRoutes: RouteGroup {
     private static let shard: APISchema = .object([
         .init("shard", .integer(nil)), .init("state", .choice(["open", "moving", "unavailable"])),
         .init("node", .string, isRequired: false), .init("successor", .string, isRequired: false),
+        .init("heir", .string, isRequired: false),
         .init("epoch", .string, isRequired: false), .init("journal_records", .integer(nil)),
         .init("in_transit", .integer(nil)), .init("error", .string, isRequired: false),
     ])
@@ -67,6 +69,7 @@ struct ShardRoutes: RouteGroup {
                     state: !report.isOpen ? "unavailable" : shard.successor == nil ? "open" : "moving",
                     node: shard.owner.flatMap { nodes[$0]?.profile.name },
                     successor: shard.successor.flatMap { nodes[$0]?.profile.name },
+                    heir: shard.heir.flatMap { nodes[$0]?.profile.name },
                     epoch: shard.epoch?.description,
                     journalRecords: report.sequence ?? shard.sequence, inTransit: report.inTransit,
                     error: report.problem ?? run.map { "its node lacks the module version of run \($0)" })
