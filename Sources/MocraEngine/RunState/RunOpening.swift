@@ -134,7 +134,7 @@ package struct RunOpening {
     ) async throws(StoreError) -> [(place: StoredStepInput.Position, task: StoredStepInput)] {
         let isStarter = frontier.outbox.remote?.map.isHome ?? true
         let revision = seedRevision.map { Array("\($0)".utf8) }
-        let hasNewSeeds = try revision != nil && store.value(.meta, Self.seedRevisionKey) != revision
+        let hasNewSeeds = try revision == nil ? false : store.value(.meta, Self.seedRevisionKey) != revision
         let begun = !isStarter ? [] : startsAgain || hasNewSeeds ? Array(registered.indices) : newModules
         let tasks = begun.map { module in
             let start = registered[module].start

@@ -1,4 +1,5 @@
 import Glibc
+import MocraBrokers
 import MocraCluster
 import MocraEngine
 import MocraFastPath

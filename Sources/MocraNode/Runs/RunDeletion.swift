@@ -37,7 +37,8 @@ struct RunDeletion: Sendable {
             guard let account else { return try .json(try await undelivered(of: id)) }
             return try .json(try await remove(id, of: account, keepsFiles: keepsFiles))
         }
-        guard let record = try await node.cluster?.control.known(id).record ?? manager.record(id) else {
+        let known = try node.cluster?.control.known(id).record
+        guard let record = known == nil ? try await manager.record(id) : known else {
             throw NodeError.noRun(id)
         }
         guard record.state.isOver, record.state != .suspended else { throw Self.unfinished(id) }
@@ -86,8 +87,9 @@ struct RunDeletion: Sendable {
         var views = await node.cluster?.shards?.openShards.compactMap { $0.store.view(of: id) } ?? []
         do throws(StoreError) {
             views.append(try RunDirectory(directory).openForReading(in: manager.runtime.store))
-        } catch .foreign {
-            // The run has not started on this node.
+        } catch {
+            // The run may not have started on this node.
+            guard case .foreign = error else { throw error }
         }
         defer { for view in views { view.close() } }
         return try await BlockingPool.disk.run { [views] in

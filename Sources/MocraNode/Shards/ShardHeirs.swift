@@ -49,8 +49,10 @@ struct ShardHeirs {
         lookAt = LoopInstant.now().advanced(byMs: hasSpace ? Self.lookMs : Self.restMs)
         if !hasSpace {
             context.log.warning(
-                "the disk has less than four times store.disk_reserve free, so this node follows no other"
-                    + " node's shards for an hour, and a takeover replays their whole journals")
+                """
+                the disk has less than four times store.disk_reserve free, so this node follows no other \
+                node's shards for an hour, and a takeover replays their whole journals
+                """)
         }
         return hasSpace
     }
