@@ -24,6 +24,12 @@ package struct StoreOptions: Sendable, Equatable {
 
     package init() {}
 
+    /// For a store that is read only when it is opened, and so has little use for a block cache.
+    package init(writtenWithin bytes: Int) {
+        blockCacheBytes = 1 << 20
+        writeBufferBytesMax = bytes - blockCacheBytes
+    }
+
     /// These options, with the key of the store in a directory.
     func unlocking(_ directory: StoreDirectory) throws(StoreError) -> StoreOptions {
         var options = self

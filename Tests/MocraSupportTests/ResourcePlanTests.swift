@@ -13,9 +13,9 @@ import Testing
     /// CPUs and MiB; then loops, parsers, encoders, converters and uploads; then the MiB of the queue, the
     /// block cache and the memtables.
     private static let table: [[Int]] = [
-        [1, 256, 1, 1, 1, 1, 4, 15, 10, 16],
-        [64, 512, 1, 1, 2, 1, 12, 40, 28, 28],
-        [64, 1_024, 2, 2, 4, 1, 26, 85, 59, 59],
+        [1, 256, 1, 1, 1, 1, 4, 13, 9, 16],
+        [64, 512, 1, 1, 2, 1, 11, 38, 26, 26],
+        [64, 1_024, 2, 2, 4, 1, 25, 81, 56, 56],
         [2, 8_192, 2, 2, 2, 2, 16, 256, 128, 80],
         [16, 65_536, 16, 16, 16, 16, 32, 1_024, 1_024, 320],
         [192, 1_572_864, 192, 192, 192, 192, 64, 12_288, 12_288, 320],
@@ -56,7 +56,17 @@ import Testing
         let ample: ResourcePlan = plan(cpus: 2, mib: 8_192, overrides)
         let added: Int = ample.totalBytes - plan(cpus: 2, mib: 8_192).totalBytes
         let sizes: [Int] = [small.blockCacheBytes, small.memtableBytes, added].map { $0 >> 20 }
-        #expect(sizes == [29, 29, 208])
+        #expect(sizes == [28, 28, 208])
+    }
+
+    /// MiB; then those of the Raft store, the cache's store, and three site indexes that open in turn.
+    @Test(arguments: [[512, 4, 4, 8, 8, 8], [8_192, 32, 16, 64, 32, 16], [65_536, 32, 16, 64, 64, 64]])
+    func `the small stores follow the memory`(row: [Int]) {
+        let plan: ResourcePlan = plan(cpus: 2, mib: row[0])
+        var indexes: [Int] = []
+        for _ in 0..<3 { indexes.append(plan.siteIndexBytes(besides: indexes.reduce(0, +))) }
+        let sizes: [Int] = [plan.raftStoreBytes, plan.cacheStoreBytes] + indexes
+        #expect(sizes.map { $0 >> 20 } == Array(row[1...]))
     }
 
     @Test func `the allocator is limited only where memory is short`() {

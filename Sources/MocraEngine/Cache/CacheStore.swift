@@ -22,10 +22,8 @@ final class CacheStore: Sendable {
 
     /// Opens or creates the store and reads all of it. Blocks the thread.
     static func open(_ directory: String) throws(StoreError) -> (CacheStore, CacheMachine) {
-        var options = StoreOptions()
-        options.blockCacheBytes = 1 << 20
+        var options = StoreOptions(writtenWithin: ResourcePlan.process.cacheStoreBytes)
         options.walBytesMax = 32 << 20
-        options.writeBufferBytesMax = 16 << 20
         let store = try RocksDBStore(path: path(in: directory), options: options)
         do throws(StoreError) {
             var entries: [CacheMachine.Key: CacheMachine.Entry] = [:]

@@ -1,8 +1,8 @@
 /// The thread counts and memory budgets of a process, as a pure function of its resources.
 ///
 /// A quarter of the memory is the margin, for the page cache, the allocator and converter processes. The
-/// program and its loops have a fixed cost. Each budget gets a percentage of the rest, up to what the CPUs
-/// can use.
+/// program, its loops and its small stores come first. Each budget gets a percentage of the rest, up to what
+/// the CPUs can use.
 package struct ResourcePlan: Sendable {
     /// The operator's settings, which replace the derived values.
     package struct Overrides: Sendable, Equatable {
@@ -42,6 +42,11 @@ package struct ResourcePlan: Sendable {
     /// For each store, like `memtableBytes`.
     package let blockCacheBytes: Int
     package let memtableBytes: Int
+    /// The stores of the Raft log and of the modules' cache are read once, so they only need memtables.
+    package let raftStoreBytes: Int
+    package let cacheStoreBytes: Int
+    /// For the stores of all crawls that drop duplicates or check links.
+    package let siteIndexBytes: Int
     /// RocksDB's flushes and compactions.
     package let storeJobs: Int
     /// For the bodies that wait for an archive.
@@ -65,7 +70,11 @@ package struct ResourcePlan: Sendable {
         func fit(_ value: Int, _ least: Int, _ most: Int) -> Int { max(least, min(value, most)) }
 
         let loops: Int = overrides.loops ?? fit(memory / (512 * mib), 1, cpus)
-        let fixed: Int = Self.programBytes + loops * Self.loopBytes
+        raftStoreBytes = fit(memory / 128, 4 * mib, 32 * mib)
+        cacheStoreBytes = fit(memory / 256, 4 * mib, 16 * mib)
+        siteIndexBytes = fit(memory / 64, 8 * mib, 512 * mib)
+        let smallStoreBytes: Int = raftStoreBytes + cacheStoreBytes + siteIndexBytes
+        let fixed: Int = Self.programBytes + loops * Self.loopBytes + smallStoreBytes
         let percent: Int = max(memory - margin - fixed, margin) / 100
         self.resources = resources
         self.loops = loops
@@ -116,6 +125,9 @@ package struct ResourcePlan: Sendable {
             whole("hosts and seen URLs", queueBytes / 6 * 7),
             whole("block cache", stores * blockCacheBytes),
             whole("memtables", stores * memtableBytes),
+            whole("Raft store", raftStoreBytes),
+            whole("module cache store", cacheStoreBytes),
+            whole("site indexes", siteIndexBytes),
             whole("archive queue", loops * archiveBytesPerLoop),
             each("compression threads", encoders, Self.encoderBytes),
             each("part encoders", partEncoders, 3 * rowGroupBytes),
@@ -131,6 +143,11 @@ package struct ResourcePlan: Sendable {
         let arenas: Int = 2 * loops + parsers + encoders + 2
         let keptBytes: Int = resources.memoryBytes / 16 / arenas
         return keptBytes < 32 * Self.mib ? (arenas, keptBytes) : nil
+    }
+
+    /// The memory of one more site index, which leaves half of the rest for later ones.
+    package func siteIndexBytes(besides usedBytes: Int) -> Int {
+        max(8 * Self.mib, min((siteIndexBytes - usedBytes) / 2, 64 * Self.mib))
     }
 
     /// One browser per CPU, as far as their limits fit into half of the memory.

@@ -61,11 +61,9 @@ final class RaftStore: @unchecked Sendable {
     private var row = RaftEncoder()
 
     init(directory: String, readOnly: Bool = false) throws(ClusterError) {
-        var options = StoreOptions()
-        options.blockCacheBytes = 1 << 20
+        var options = StoreOptions(writtenWithin: ResourcePlan.process.raftStoreBytes)
         options.walBytesMax = 64 << 20
         options.logBytesLeftMax = 16 << 20
-        options.writeBufferBytesMax = 32 << 20
         self.directory = directory
         let path = directory + "/store"
         do throws(StoreError) {
