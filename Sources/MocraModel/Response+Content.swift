@@ -93,6 +93,11 @@ extension Response {
         return language
     }
 
+    /// The file to which the body was written after its download.
+    package var savedCopy: SavedFile? { facts.searched.withLock { $0.savedCopy } }
+
+    package func noteSavedCopy(_ file: SavedFile?) { facts.searched.withLock { $0.savedCopy = file } }
+
     package func bodyCopy() -> [UInt8] {
         withBody { body in unsafe body.withUnsafeBytes { unsafe Array($0) } }
     }

@@ -239,6 +239,7 @@ package final class FactsMemory: Sendable {
         var contents: [String: PageContent] = [:]
         /// The document format detected in a body that was saved to a file.
         var savedFormat: DocumentFormat?
+        var savedCopy: SavedFile?
         var converted: Result<ConvertedDocument, ContentError>?
         var faults: ExtractionFaults?
         /// Set once the language has been detected, also if the result is nil.

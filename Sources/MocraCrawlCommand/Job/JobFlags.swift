@@ -103,6 +103,9 @@ extension CrawlCommand {
         if let reason = job.plan.files?.directory.flatMap(RemoteFiles.refusal) {
             throw ExitError(ExitError.wrongUse, "--job \(path): save: \(reason)")
         }
+        if let reason = job.plan.content?.markdownDirectory.flatMap(FilePaths.refusal) {
+            throw ExitError(ExitError.wrongUse, "--job \(path): markdown_dir: \(reason)")
+        }
         var command = self
         command.filePlan = job.plan
         command.urls = job.urls.adding(urls)

@@ -122,6 +122,30 @@ def test_a_signal_or_a_time_limit_ends_the_pause_and_loses_nothing(lab: Lab, cod
     check_outputs(gateway.store, *crawls)
 
 
+def test_a_file_from_the_cache_waits_for_its_store_beyond_the_modules_deadline(lab: Lab) -> None:
+    gateway, served = Gateway(lab), [b"%PDF cached"]
+    url = lab.serve(lambda _: serving.Reply(served[-1], "application/pdf")).base_url + "/a.pdf"
+    bucket, flags = gateway.store.bucket(), [url, "--cache", "cache", "--cache-ttl", "1h"]
+    crawl(lab, gateway, *flags).wait()
+    served.append(b"%PDF fetched again")
+    gateway.fault = lambda call: error(503, "SlowDown") if call.method == "PUT" else gateway.forward(call)
+    flags += ["--save", f"s3://{bucket}", "--set", "crawler.module_locker_ttl=2", "--state", "state"]
+    process = crawl(lab, gateway, *flags)
+    wait_until("the reason", lambda: "SlowDown: refused; retrying" in process.output)
+    with pytest.raises(subprocess.TimeoutExpired):
+        process.process.wait(3)
+    gateway.fault = None
+    process.wait()
+    assert [gateway.store.get(bucket, key) for key in gateway.store.keys(bucket)] == served[:1]
+
+
+def test_a_job_file_cannot_send_markdown_files_to_a_bucket(lab: Lab) -> None:
+    job = {"urls": [lab.origin().url(1)], "content": "markdown", "markdown_dir": "s3://bucket/pages"}
+    (lab.directory / "job.json").write_text(json.dumps(job))
+    crawl(lab, Gateway(lab), "--job", "job.json").wait(2, "markdown_dir: ")
+    assert not (lab.directory / "s3:").exists()
+
+
 @pytest.mark.slow
 def test_a_screenshot_waits_for_its_store(lab: Lab) -> None:
     if not Path(scripted.SHELL).exists():

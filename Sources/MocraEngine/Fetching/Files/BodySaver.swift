@@ -10,7 +10,7 @@ final class BodySaver: Sendable {
     /// Whether a response with these headers and first bytes may go to a file before any stage has seen it.
     typealias Rule = @Sendable ([HeaderField], [UInt8]) -> Bool
 
-    private let saving: FileSaving
+    let saving: FileSaving
     private let mayStream: Rule?
     private let patience: UploadPatience?
     /// Whether the start of a saved body stays in memory even if it is not text, as an archive needs.

@@ -38,8 +38,11 @@ package struct FileSaving: Sendable {
     }
 
     /// The response's file. A body that was not streamed, such as one from the cache, is written now.
-    func file(of response: borrowing Response) async throws(OutputFailure) -> SavedFile? {
+    func file(of response: borrowing Response, patience: UploadPatience? = nil) async throws(OutputFailure)
+        -> SavedFile?
+    {
         if let file = response.download.savedFile { return file }
+        if let file = response.savedCopy { return file }
         guard !response.isTruncated else { return nil }
         let head = response.withBody { body in
             unsafe body.withUnsafeBytes { unsafe Array($0.prefix(Self.headBytes)) }
@@ -49,7 +52,7 @@ package struct FileSaving: Sendable {
                 for: response.url, status: response.status, head: head, header: { response.header($0) })
         else { return nil }
         do {
-            return try await writer.finish(with: response.bodyCopy())
+            return try await writer.finish(with: response.bodyCopy(), patience: patience)
         } catch {
             throw .file(error)
         }

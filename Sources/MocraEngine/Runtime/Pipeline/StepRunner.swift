@@ -77,10 +77,15 @@ struct StepRunner: Sendable {
         // The error may be the module's reaction to its cancellation.
         guard lane.endCall(), !lane.isClosing else { return .putBack() }
         if error is CancellationError, context.coordinator.isRoomClosed { return .putBack() }
-        return switch error as? OutputFailure {
+        return (error as? OutputFailure)?.verdict
+    }
+}
+
+extension OutputFailure {
+    var verdict: Verdict {
+        switch self {
         case .file(let error): .failRun(.sink(error))
         case .index(let error): .failRun(.store(error))
-        case nil: nil
         }
     }
 }

@@ -29,19 +29,38 @@ final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
     }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-        attempt.rules?.readsPDFs == true && attempt.isInScope ? .wait : .next
+        converts(attempt) || pendingUpload(of: response, attempt) != nil ? .wait : .next
     }
 
-    /// Converts the document here, so that a wait for other conversions does not count towards the module's
-    /// deadline.
+    /// Converts and uploads here, so that a wait for other conversions or for the store does not count
+    /// towards the module's deadline.
     func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
-        await response.convertDocument()
-        return nil
+        if converts(attempt) { await response.convertDocument() }
+        guard let saving = pendingUpload(of: response, attempt) else { return nil }
+        do throws(OutputFailure) {
+            let file = try await saving.file(of: response, patience: context.patience)
+            response.noteSavedCopy(file)
+            return nil
+        } catch {
+            return Task.isCancelled ? .putBack() : error.verdict
+        }
     }
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
         // A second attempt at an item's file would repeat the item.
         if attempt.rules?.reach == .itemFile { attempt.mayRetryLater = false }
         return verdict
+    }
+
+    private func converts(_ attempt: Attempt) -> Bool {
+        attempt.rules?.readsPDFs == true && attempt.isInScope
+    }
+
+    /// Set if the body may belong in an object store, but was not streamed there, like one from the cache.
+    private func pendingUpload(of response: borrowing Response, _ attempt: Attempt) -> FileSaving? {
+        guard let saving = attempt.saver?.saving, RemoteFiles.store(for: saving.directory) != nil,
+            usage?.isReserved(attempt) != true
+        else { return nil }
+        return response.download.savedFile == nil ? saving : nil
     }
 }
