@@ -95,6 +95,7 @@ class Kafka:
         self.mock = None if address else MockCluster()
         self.address = self.mock.address if self.mock else address
         self.is_stopped = False
+        self.group_properties = {"session.timeout.ms": "6000", "heartbeat.interval.ms": "500"}
         if self.mock:
             lab.callback(self.mock.close)
             # The mock has no CreateTopics request.
@@ -105,7 +106,7 @@ class Kafka:
 
     @property
     def config(self) -> Config:
-        properties = {"session.timeout.ms": "6000", "heartbeat.interval.ms": "500"}
+        properties = dict(self.group_properties)
         if self.mock:
             properties["fetch.wait.max.ms"] = "10"
         kafka: Config = {"brokers": self.address.split(","), "partitions": 6, "properties": properties}

@@ -11,7 +11,7 @@ import time
 from collections import Counter
 
 import pytest
-from harness import Lab, Node, merged, site_module, wait_until
+from harness import Lab, Node, Skip, merged, site_module, wait_until
 from Queues.brokers import Kafka, Login, NATSCluster, NATSServers, task, wait_for_urls
 
 pytestmark = [pytest.mark.slow, pytest.mark.queues]
@@ -80,6 +80,16 @@ def churn(lab: Lab, broker: Kafka | NATSServers) -> None:
 
 def test_kafka(lab: Lab) -> None:
     churn(lab, Kafka(lab, lab.options.kafka, login(lab) if lab.options.kafka else None))
+
+
+def test_kafka_4s_group_protocol(lab: Lab) -> None:
+    broker = Kafka(lab)
+    if not broker.mock or broker.mock.library.rd_kafka_version() < 0x020C0000:
+        raise Skip("this needs the mock cluster of librdkafka 2.12 or later: set LD_LIBRARY_PATH")
+    broker.group_properties = {"group.protocol": "consumer"}
+    # Only the classic protocol sends JoinGroup, which is now refused with GROUP_AUTHORIZATION_FAILED.
+    broker.mock.fail(11, [30] * 1000)
+    churn(lab, broker)
 
 
 def test_nats(lab: Lab) -> None:
