@@ -123,6 +123,40 @@ public final class JSONLinesFile: Sendable {
         }
     }
 
+    /// Writes frames at once, and without a copy if the file is a plain one.
+    func write(frames: [[UInt8]]) throws(SinkError) {
+        try state.withLock { state throws(SinkError) in
+            if let failure = state.failure { throw failure }
+            try drain(&state)
+            try append(isRegular && sealed == nil ? frames : [frames.reduce(into: [], +=)], &state)
+        }
+    }
+
+    /// Syncs what has been written, while another thread may write more. No other sync, `commit` or `close`
+    /// may overlap with it, since only one of two syncs would see an error.
+    func sync() throws(SinkError) {
+        let target = try state.withLock { state throws(SinkError) -> (descriptor: Int32, isNew: Bool)? in
+            if let failure = state.failure { throw failure }
+            try replace(&state)
+            try check(&state)
+            guard isRegular, !state.isUntouched else { return nil }
+            return (state.descriptor, !exchange(&state.isNameDurable, with: true))
+        }
+        guard let target else { return }
+        do throws(SinkError) {
+            try sync(target.descriptor, withName: target.isNew)
+        } catch {
+            state.withLock { $0.failure = error }
+            throw error
+        }
+    }
+
+    /// Drops the file's start from the page cache, as far as the disk has it. `close` must not overlap.
+    func evict(before end: Int) {
+        // This is only advice, which a pipe refuses.
+        _ = posix_fadvise(state.withLock { $0.descriptor }, 0, end, POSIX_FADV_DONTNEED)
+    }
+
     /// How long the file will be once everything has been written; for a pipe, what went through it.
     var length: Int {
         state.withLock { ($0.isReplaced ? Int($0.wholeBytes) : 0) + $0.pending.count }
@@ -157,12 +191,13 @@ public final class JSONLinesFile: Sendable {
             try drain(&state)
             try check(&state)
             guard isRegular else { return nil }
-            do throws(FileDescriptor.Failure) {
-                if !state.isUntouched { try sync(&state) }
+            do throws(SinkError) {
+                if !state.isUntouched {
+                    try sync(state.descriptor, withName: !exchange(&state.isNameDurable, with: true))
+                }
             } catch {
-                let failure = Self.error(error.code, path: path)
-                state.failure = failure
-                throw failure
+                state.failure = error
+                throw error
             }
             return UInt64(state.wholeBytes)
         }
@@ -217,10 +252,14 @@ public final class JSONLinesFile: Sendable {
 
     // MARK: System calls
 
-    private func sync(_ state: inout State) throws(FileDescriptor.Failure) {
-        guard fdatasync(state.descriptor) == 0 else { throw FileDescriptor.Failure(errno) }
-        guard !exchange(&state.isNameDurable, with: true), let name = FilePaths.resolved(path) else { return }
-        try DurableFile.syncDirectory(FilePaths.folder(of: name))
+    private func sync(_ descriptor: Int32, withName: Bool) throws(SinkError) {
+        do throws(FileDescriptor.Failure) {
+            guard fdatasync(descriptor) == 0 else { throw FileDescriptor.Failure(errno) }
+            guard withName, let name = FilePaths.resolved(path) else { return }
+            try DurableFile.syncDirectory(FilePaths.folder(of: name))
+        } catch {
+            throw Self.error(error.code, path: path)
+        }
     }
 
     private func check(_ state: inout State) throws(SinkError) {
@@ -259,16 +298,29 @@ public final class JSONLinesFile: Sendable {
     }
 
     private func drain(_ state: inout State) throws(SinkError) {
-        let total = state.pending.count
+        guard !state.pending.isEmpty else { return }
+        try append([state.pending], &state)
+        state.pending.removeAll(keepingCapacity: true)
+    }
+
+    /// - Parameter pieces: Only frames of a plain file come in more than one.
+    private func append(_ pieces: [[UInt8]], _ state: inout State) throws(SinkError) {
+        let total = pieces.reduce(0) { $0 + $1.count }
         guard total > 0 else { return }
         try replace(&state)
         state.isUntouched = false
+        let last = FileEnd.lastBytes(of: pieces)
         var written = 0
         do throws(SinkError) {
             try state.watch?.check()
-            try writeAll(state.pending.span, to: state.descriptor, written: &written)
+            if pieces.count > 1 { written = GatheredWrite.attempt(pieces, to: state.descriptor) }
+            var start = 0
+            for piece in pieces {
+                try writeRest(of: piece.span, at: start, to: state.descriptor, written: &written)
+                start += piece.count
+            }
             if sealed == nil {
-                try state.watch?.noteAppend(of: state.pending)
+                try state.watch?.noteAppend(of: total, endingWith: last)
             } else {
                 // The first write also cuts off a torn frame.
                 try state.watch?.noteWrite(mayShrink: true)
@@ -280,11 +332,7 @@ public final class JSONLinesFile: Sendable {
             throw error
         }
         state.wholeBytes += off_t(total)
-        if let last = state.lastBytes {
-            let added = state.pending.suffix(FileEnd.digestBytes)
-            state.lastBytes = Array(last.suffix(FileEnd.digestBytes - added.count)) + added
-        }
-        state.pending.removeAll(keepingCapacity: true)
+        state.lastBytes = state.lastBytes.map { FileEnd.lastBytes(of: [$0, last]) }
     }
 
     /// Removes a partial line after a failed write. If that fails too, the first error is still reported. A
@@ -298,8 +346,9 @@ public final class JSONLinesFile: Sendable {
         _ = ftruncate(state.descriptor, state.wholeBytes + off_t(whole))
     }
 
-    private func writeAll(
-        _ bytes: Span<UInt8>, to descriptor: Int32, written position: inout Int
+    /// - Parameter start: The position of `bytes` among those that `written` counts.
+    private func writeRest(
+        of bytes: Span<UInt8>, at start: Int, to descriptor: Int32, written total: inout Int
     ) throws(SinkError) {
         if let sealed {
             do throws(FileDescriptor.Failure) {
@@ -308,7 +357,7 @@ public final class JSONLinesFile: Sendable {
                 throw Self.error(error.code, path: path)
             }
         }
-        while position < bytes.count {
+        while case let position = total - start, position < bytes.count {
             var room = bytes.count - position
             if stallTimeoutMs != nil, !isRegular {
                 // A large write could block in the kernel, beyond the reach of the timeout.
@@ -320,7 +369,7 @@ public final class JSONLinesFile: Sendable {
                 unsafe Glibc.write(descriptor, $0.baseAddress, room)
             }
             if written > 0 {
-                position += written
+                total += written
             } else if written == 0 {
                 // A non-empty write should never return 0, but it must not loop forever if it does.
                 throw .cannotWrite(path: path, reason: "the write made no progress")

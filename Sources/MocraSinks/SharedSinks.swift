@@ -36,12 +36,14 @@ package final class SharedSinks: Sendable {
         queues.map(SinkShare.init) + sinks.filter { $0 is any ArchiveSink }
     }
 
+    package var uploading: [any UploadingSink] { sinks.compactMap { $0 as? any UploadingSink } }
+
     /// Makes `close` write the manifests of the sinks that upload.
     ///
     /// - Parameter missingNodes: Those that were lost before they had uploaded their parts.
     package func runHasCompleted(missingNodes: [String]) {
         for case let sink as any ArchiveUploadingSink in sinks { sink.setMissingNodes(missingNodes) }
-        for case let sink as any UploadingSink in sinks { sink.runHasCompleted() }
+        for sink in uploading { sink.runHasCompleted() }
     }
 
     package var warnings: [CrawlWarning] { sinks.flatMap { ($0 as? any WarningSource)?.warnings ?? [] } }

@@ -1,3 +1,4 @@
+package import MocraFastPath
 import Synchronization
 
 /// A sink that collects its output in parts on the local disk, and uploads each finished part.
@@ -8,6 +9,9 @@ package protocol UploadingSink: Sink {
 
     /// Makes the sink outlast a failure of its store, for a persistent run that owns it.
     func setPatience(_ patience: UploadPatience)
+
+    /// Whether no upload has advanced for so long that a shard which began to stop at `start` must not wait.
+    func isStalled(since start: LoopInstant) -> Bool
 
     /// Makes `close` write the manifest of the run.
     func runHasCompleted()

@@ -7,6 +7,8 @@ package struct WARCFiles: ~Copyable {
     package struct Options: Sendable {
         /// Extra fields for each file's `warcinfo` record.
         package var facts: [(name: String, value: String)] = []
+        /// Whether the file stays in the page cache, because it is about to be read.
+        package var staysCached: Bool = false
 
         package init(facts: [(name: String, value: String)] = []) { self.facts = facts }
     }
@@ -15,15 +17,21 @@ package struct WARCFiles: ~Copyable {
     static let tornBytesMax = 64 << 20
     /// About the most of an index that a stop sorts, or a resume reads.
     static let quickIndexBytes: Int = 4 << 20
+    /// How many appended bytes wait for a commit, at most.
+    private static let bufferBytes: Int = 1 << 20
 
-    private(set) var checkpoint: IndexCheckpoint?
     private let path: String
     private var options: Options
     private let file: JSONLinesFile
     private let index: JSONLinesFile
     private let indexedFile: WARCIndex.File
-    /// Length of the file.
+    private let committer: WARCCommitter
+    /// Length of the file, with the records that are not written yet.
     private var offset: Int
+    private var unwritten: [[UInt8]] = []
+    private var unwrittenBytes: Int = 0
+    /// Those of the records since the last commit.
+    private var indexLines: [UInt8] = []
 
     /// Opens the archive. With `appending`, it is truncated after its last complete record. Otherwise the
     /// first page replaces it.
@@ -32,8 +40,7 @@ package struct WARCFiles: ~Copyable {
     package init(path: String, appending: Bool, _ options: Options, after stored: IndexCheckpoint? = nil)
         throws(SinkError)
     {
-        let file = try JSONLinesFile(
-            path: path, appending: appending, bufferBytes: 1 << 20, takesFrames: true)
+        let file = try JSONLinesFile(path: path, appending: appending, takesFrames: true)
         let index = try JSONLinesFile(path: Self.indexPath(path), appending: appending)
         let valid = try stored?.matches(ExistingFile(index.path)) == true ? stored : nil
         offset = appending ? try Self.recover(path, file, index, after: valid) : 0
@@ -42,6 +49,7 @@ package struct WARCFiles: ~Copyable {
         self.file = file
         self.index = index
         indexedFile = WARCIndex.File(name: Self.name(path))
+        committer = WARCCommitter(file, index: index, staysCached: options.staysCached)
     }
 
     /// `pages.cdxj` for `pages.warc.gz`.
@@ -55,6 +63,7 @@ package struct WARCFiles: ~Copyable {
     package var byteCount: Int { offset }
 
     var indexByteCount: Int { index.length }
+    var checkpoint: IndexCheckpoint? { committer.checkpoint }
 
     /// Adds `warcinfo` fields for files that have not been started yet.
     mutating func tell(_ facts: [(name: String, value: String)]) {
@@ -64,8 +73,11 @@ package struct WARCFiles: ~Copyable {
     /// False for a pipe.
     var isRegular: Bool { file.isRegular }
 
-    /// The `FileEnd.digest` of the committed records.
-    func endDigest() throws(SinkError) -> UInt64 { try file.endDigest() }
+    /// The `FileEnd.digest` of the appended records.
+    mutating func endDigest() throws(SinkError) -> UInt64 {
+        try flush()
+        return try file.endDigest()
+    }
 
     // MARK: Writing
 
@@ -81,44 +93,59 @@ package struct WARCFiles: ~Copyable {
         let start = offset
         try write(page.bytes?.answer)
         if let entry = page.indexEntry {
-            try index.write(entry.line(offset: start, length: offset - start, file: indexedFile))
+            indexLines += entry.line(offset: start, length: offset - start, file: indexedFile)
         }
         try write(page.bytes?.others)
     }
 
-    /// Writes the appended records, and syncs them if `isDurable`.
-    package mutating func commit(isDurable: Bool) throws(SinkError) {
-        if isDurable { _ = try file.commit() } else { try file.flush() }
-        // An index that a new archive replaces must not outlive the old archive.
-        if offset == 0, isDurable { _ = try index.commit() }
-        // Write the index second, so that it never refers to a missing record.
-        try index.flush()
+    /// Writes the appended records. Another thread then syncs them if `isDurable`, and indexes them.
+    ///
+    /// - Parameter record: As in `WARCCommitter.Batch`.
+    /// - Parameter onEnd: Gets the result on that thread, unless this call throws.
+    package mutating func startCommit(
+        isDurable: Bool, record: (@Sendable (IndexCheckpoint?) -> SinkError?)? = nil,
+        onEnd: (@Sendable (SinkError?) -> Void)? = nil
+    ) throws(SinkError) {
+        try flush()
+        let lines = exchange(&indexLines, with: [])
+        committer.submit(
+            .init(indexLines: lines, length: offset, isDurable: isDurable, record: record, onEnd: onEnd))
     }
 
-    /// Syncs the index and renews `checkpoint`, if enough lines follow it. Call it after `commit`.
-    mutating func advanceCheckpoint() throws(SinkError) {
-        guard index.length - (checkpoint?.length ?? 0) > Self.quickIndexBytes else { return }
-        _ = try index.commit()
-        try setCheckpoint()
+    /// As `startCommit`, but waits for the end of this commit and all earlier ones.
+    mutating func commit(isDurable: Bool) throws(SinkError) {
+        do throws(SinkError) {
+            try startCommit(isDurable: isDurable)
+        } catch {
+            try committer.wait()
+            throw error
+        }
+        try committer.wait()
     }
+
+    /// Renews `checkpoint` if it is due. Call it after `commit`.
+    func advanceCheckpoint() throws(SinkError) { try committer.advanceCheckpoint(length: offset) }
 
     package mutating func close(sortingIndex: Bool = true) throws(SinkError) {
+        try commit(isDurable: false)
         try file.close()
         if !sortingIndex { _ = try index.commit() }
         try index.close()
         if sortingIndex { try LineSorter().sort(index.path) }
-        try setCheckpoint()
-    }
-
-    private mutating func setCheckpoint() throws(SinkError) {
-        let synced = try ExistingFile(index.path)
-        checkpoint = IndexCheckpoint(length: synced.size, digest: try synced.digest(), archiveLength: offset)
+        try committer.setCheckpoint(length: offset)
     }
 
     private mutating func write(_ bytes: [UInt8]?) throws(SinkError) {
         guard let bytes else { throw .cannotWrite(path: path, reason: "out of memory for compression") }
-        try file.write(bytes)
+        unwritten.append(bytes)
+        unwrittenBytes += bytes.count
         offset += bytes.count
+        if unwrittenBytes >= Self.bufferBytes || unwritten.count == GatheredWrite.piecesMax { try flush() }
+    }
+
+    private mutating func flush() throws(SinkError) {
+        unwrittenBytes = 0
+        try file.write(frames: exchange(&unwritten, with: []))
     }
 
     private func info(id: UUIDv7) -> WARCRecord {

@@ -84,7 +84,7 @@ struct WARCSeries: ~Copyable {
                 }
             }
         }
-        try record(.boundary, isDurable: true)
+        try recordBoundary(isDurable: true)
         hasBegun = true
     }
 
@@ -99,16 +99,28 @@ struct WARCSeries: ~Copyable {
         }
         if part?.byteCount == 0 {
             try part?.start(with: encoder)
-            try record(.boundary, isDurable: true)
+            try recordBoundary(isDurable: true)
         }
         files.noteContent()
         try part?.append(page, from: encoder)
     }
 
-    /// Writes the appended records, and syncs them if `isDurable`.
-    mutating func commit(isDurable: Bool) throws(SinkError) {
-        try record(.progress, isDurable: isDurable)
-        try finishPartIfFull()
+    /// As `WARCFiles.startCommit`. The run's record has the new end before `onEnd` is called.
+    mutating func startCommit(isDurable: Bool, onEnd: @escaping @Sendable (SinkError?) -> Void)
+        throws(SinkError)
+    {
+        guard part != nil else { return onEnd(nil) }
+        guard let end = try recordedEnd() else {
+            try part?.startCommit(isDurable: isDurable, onEnd: onEnd)
+            return
+        }
+        let record: @Sendable (IndexCheckpoint?) -> SinkError? = { [files] checkpoint in
+            var end = end
+            end.index = checkpoint
+            files.committed(end)
+            return files.onUpdate.callback?(.progress)
+        }
+        try part?.startCommit(isDurable: isDurable, record: record, onEnd: onEnd)
     }
 
     /// - Parameter hasFailed: Whether the open part may end in a torn record, and so is not finished.
@@ -119,7 +131,7 @@ struct WARCSeries: ~Copyable {
             return
         }
         if !hasBegun { try begin(at: files.firstNumber()) }
-        if files.endPart() { try finishPartIfFull() } else { try record(.boundary, isDurable: false) }
+        if files.endPart() { try finishPartIfFull() } else { try recordBoundary(isDurable: false) }
         let isLarge = files.end != nil && part?.indexByteCount ?? 0 > WARCFiles.quickIndexBytes
         let skipsSort = isLarge && isInterrupted
         try part?.close(sortingIndex: !skipsSort)
@@ -132,7 +144,7 @@ struct WARCSeries: ~Copyable {
         try files.close()
     }
 
-    private mutating func finishPartIfFull() throws(SinkError) {
+    mutating func finishPartIfFull() throws(SinkError) {
         guard let bytes = part?.byteCount, files.isFull(bytes: bytes) else { return }
         // The next part's revisit records may refer to this one.
         try part?.commit(isDurable: true)
@@ -143,18 +155,24 @@ struct WARCSeries: ~Copyable {
         while let block = try index.next() { responses += block.count { $0 == UInt8(ascii: "\n") } }
         files.finished(FinishedPart(number: number, items: responses, bytes: bytes))
         number += 1
-        try record(.boundary, isDurable: true)
+        try recordBoundary(isDurable: true)
         try files.announce()
     }
 
-    private mutating func record(_ update: OutputFiles.Update, isDurable: Bool) throws(SinkError) {
+    private mutating func recordBoundary(isDurable: Bool) throws(SinkError) {
         try part?.commit(isDurable: isDurable)
-        guard files.onUpdate.callback != nil, part?.isRegular != false else { return }
-        var end = FileEnd(number: number, length: part?.byteCount ?? 0)
-        end.digest = try part?.endDigest() ?? 0
+        guard var end = try recordedEnd() else { return }
         try part?.advanceCheckpoint()
         end.index = part?.checkpoint
         files.committed(end)
-        try files.store(update)
+        try files.store(.boundary)
+    }
+
+    /// The end of the appended records. Nil if no run keeps a record of it.
+    private mutating func recordedEnd() throws(SinkError) -> FileEnd? {
+        guard files.onUpdate.callback != nil, part?.isRegular != false else { return nil }
+        var end = FileEnd(number: number, length: part?.byteCount ?? 0)
+        end.digest = try part?.endDigest() ?? 0
+        return end
     }
 }

@@ -157,19 +157,24 @@ public final class WARCSink: Sink, ArchiveSink, FileSink {
 
     private func write(_ pages: [ArchiveQueue.Page]) {
         guard !pages.isEmpty || files.isFull() else { return }
-        var failure = state.withLock { $0.failure }
-        let isDurable = state.withLock { $0.isDurable }
+        let (failure, isDurable) = state.withLock { ($0.failure, $0.isDurable) }
+        // After a failure, a revisit could refer to a record that is not in the file.
+        if let failure { return end(pages, with: failure) }
+        var unsettled = pages
         do throws(SinkError) {
-            // After a failure, a revisit could refer to a record that is not in the file.
-            if let failure { throw failure }
             try series.withLock { series throws(SinkError) in
                 for (page, _) in pages { try series.append(page, from: queue.encoder) }
-                try series.commit(isDurable: isDurable)
+                try series.startCommit(isDurable: isDurable) { [self] in end(pages, with: $0) }
+                unsettled = []
+                try series.finishPartIfFull()
             }
         } catch {
-            failure = error
-            state.withLock { $0.failure = error }
+            end(unsettled, with: error)
         }
+    }
+
+    private func end(_ pages: [ArchiveQueue.Page], with failure: SinkError?) {
+        if let failure { state.withLock { $0.failure = $0.failure ?? failure } }
         for (_, receipt) in pages { receipt.tell(failure) }
     }
 }

@@ -84,7 +84,9 @@ struct SinksWARCTests {
                 try files.append(encoder.encode(page(written)), from: encoder)
                 written += 1
             }
-            try files.commit(isDurable: true)
+            let committed = DispatchSemaphore(value: 0)
+            try files.startCommit(isDurable: true) { _ in committed.signal() }
+            committed.wait()
             if life == 19 { try files.close(hasFailed: false) }
             let last = try #require(
                 try FileManager.default.contentsOfDirectory(atPath: directory.path).sorted()

@@ -36,7 +36,7 @@ final class PartSession: Sendable {
     /// Names this engine in the node's metrics.
     private let key: String
     private let state: Mutex<(engine: Engine?, stop: Stop?)> = Mutex((nil, nil))
-    private let hasUploads: Atomic<Bool> = Atomic(false)
+    private let uploading: Mutex<[any UploadingSink]> = Mutex([])
 
     init(
         _ plan: SharedRunPlan, _ part: RunPart, _ output: PartOutput?, _ context: ShardContext,
@@ -76,14 +76,18 @@ final class PartSession: Sendable {
     }
 
     /// Ends the engine of a shard that is about to move or close. Its fetches in flight get `grace`, and its
-    /// sinks some more time, because the next owner repeats whatever they have not confirmed. Cancel the task
-    /// once the engine has ended.
+    /// sinks some more time unless their store is down, because the next owner repeats whatever they have not
+    /// confirmed. Cancel the task once the engine has ended.
     func windDown(grace: Duration) async {
+        let startedAt = LoopInstant.now()
         guard (try? await Task.sleep(for: grace)) != nil else { return }
         if grace > .zero {
             state.withLock { $0.engine }?.abortFetches()
-            let wait = hasUploads.load(ordering: .relaxed) ? Self.uploadTime : Self.deliveryTime
-            guard (try? await Task.sleep(for: wait)) != nil else { return }
+            let sinks = uploading.withLock { $0 }
+            let deadline = ContinuousClock.now + (sinks.isEmpty ? Self.deliveryTime : Self.uploadTime)
+            while .now < deadline, sinks.isEmpty || !sinks.allSatisfy({ $0.isStalled(since: startedAt) }) {
+                guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
+            }
         }
         stop(.cancel)
     }
@@ -96,10 +100,10 @@ final class PartSession: Sendable {
         var (end, progress): (RunTableMachine.End, RunProgress?)
         var hasSinkFailed = true
         do {
-            let sinks = try await outputs.value.makeShares()
+            let shared = try await outputs.value
+            let sinks = shared.makeShares()
             hasSinkFailed = false
-            let uploads = sinks.contains { $0 is any UploadingSink || ($0 as? SinkShare)?.receipts != nil }
-            hasUploads.store(uploads, ordering: .relaxed)
+            uploading.withLock { $0 = shared.uploading }
             context.copyOverrides()
             let engine = try await record.building { [plan] in try plan.attach(sinks: sinks, manager.factory)
             }

@@ -67,6 +67,8 @@ actor ShardHost {
     func stop() async {
         let tasks = loops + coordinators.values.map(\.task)
         loops.first?.cancel()
+        // A recovery of outputs that began during the stop would wait for a failing store once more.
+        loops.last?.cancel()
         await loops.first?.value
         for (_, task) in coordinators.values { task.cancel() }
         await withDiscardingTaskGroup { group in

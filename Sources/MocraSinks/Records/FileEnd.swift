@@ -36,6 +36,15 @@ package struct FileEnd: Sendable, Equatable {
 
     package var position: UInt64 { UInt64(number) << Self.lengthBits | UInt64(length) }
 
+    /// The end of consecutive pieces, as far as a digest covers it.
+    static func lastBytes(of pieces: [[UInt8]]) -> [UInt8] {
+        var last: [UInt8] = []
+        for piece in pieces.reversed() where last.count < digestBytes {
+            last.insert(contentsOf: piece.suffix(digestBytes - last.count), at: 0)
+        }
+        return last
+    }
+
     static func digest(of last: [UInt8]) -> UInt64 { last.isEmpty ? 0 : URLFingerprint(last.span).low | 1 }
 }
 

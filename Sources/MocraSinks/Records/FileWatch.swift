@@ -51,12 +51,12 @@ package struct FileWatch: Sendable {
         throw .disturbed(path)
     }
 
-    /// These bytes were appended.
-    mutating func noteAppend(of bytes: [UInt8]) throws(SinkError) {
+    /// This many bytes were appended.
+    mutating func noteAppend(of count: Int, endingWith bytes: [UInt8]) throws(SinkError) {
         let end = lseek(descriptor, 0, SEEK_CUR)
         // The file may have been cut between the check and the write.
-        if watchesLinks, end >= 0, end < length + bytes.count { throw .disturbed(path) }
-        if end != length + bytes.count { try check(comparing: true) }
+        if watchesLinks, end >= 0, end < length + count { throw .disturbed(path) }
+        if end != length + count { try check(comparing: true) }
         let last = Array(bytes.suffix(Self.sampleBytes))
         length = end
         sample = (end - last.count, last)

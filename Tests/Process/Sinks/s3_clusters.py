@@ -1,6 +1,7 @@
 """S3 output through failovers, crashes and cancellations in a cluster."""
 
 import json
+import re
 
 import pytest
 from harness import Cluster, Lab, site_module, wait_until
@@ -94,3 +95,30 @@ def test_a_cancelled_sharded_run_uploads_its_parts_or_says_so(lab: Lab) -> None:
     run, _ = cancel_during_outage()
     gateway.fault = None
     wait_until("the last part", lambda: gateway.store.keys(bucket, run))
+
+
+@pytest.mark.parametrize("part_bytes", ["128MB", "2kB"])
+def test_a_stopping_shard_does_not_wait_for_a_store_that_is_down(lab: Lab, part_bytes: str) -> None:
+    """Small parts have filled the spool before the stop. With large ones, it starts the first upload."""
+    gateway, web = Gateway(lab), Web(lab, hosts=4, pages=40)
+    store, bucket = gateway.store, gateway.store.bucket()
+    sinks = [
+        {"type": "s3", "url": f"s3://{bucket}/{name}/a.{name}", "rotate_bytes": part_bytes}
+        for name in ("jsonl", "warc")
+    ]
+    config = {"modules": [web.module()], "sinks": sinks}
+    cluster = Cluster(lab, sharded(NATS(lab), 2, config, {"politeness": {"delay_ms": 150}}))
+    node = cluster.add()
+    node.environment = environment(gateway.endpoint)
+    wait_balanced(cluster.start())
+    gateway.fault = lambda call: error(503, "SlowDown") if call.method == "PUT" else gateway.forward(call)
+    run = node.dispatch("pages")
+    wait_until("pages or a pause", lambda: len(web.log) > 30 or "retrying" in node.log)
+    assert node.stop() == 0
+    waits = [int(ms) for ms in re.findall(r"is closed, after (\d+) ms", node.log)]
+    assert len(waits) == 2 and 5_000 < max(waits) < 15_000, "a healthy store would get 15 s"
+    gateway.fault = None
+    node.start().wait_for_run(run, timeout=120)
+    assert sorted({item["url"] for item in store.items(bucket, "jsonl/")}) == web.urls()
+    archive = b"".join(store.parts(bucket, "warc/")[1].values()).decode()
+    assert set(re.findall(r"Target-URI: (\S+)", archive)) >= set(web.urls())

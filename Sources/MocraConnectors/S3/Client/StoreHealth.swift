@@ -4,6 +4,8 @@ internal import MocraFastPath
 struct StoreHealth: Sendable {
     /// How long an interrupted run waits. It leaves time to end within ten seconds.
     static let graceMs: Int = 8_000
+    /// The same for a shard, which still has to close its engine, its sinks and its journal.
+    static let shardGraceMs: Int = 6_000
     /// How long a wait lasts without progress if no persistent run depends on it.
     static let idleMsMax: Int = 60_000
     /// A store may read each body and then refuse it, so later retries count only until they fail.
@@ -48,9 +50,9 @@ struct StoreHealth: Sendable {
         max(start, progressAt, retryProgressAt ?? start).advanced(byMs: Self.idleMsMax) <= now
     }
 
-    /// Whether uploads have been idle or failing for `graceMs` after `start`. Healthy ones may finish.
-    func isGraceOver(since start: LoopInstant, at now: LoopInstant) -> Bool {
-        max(start, min(progressAt, failingSince ?? now)).advanced(byMs: Self.graceMs) <= now
+    /// Whether uploads have been idle or failing for `ms` after `start`. Healthy ones may finish.
+    func isGraceOver(ms: Int = Self.graceMs, since start: LoopInstant, at now: LoopInstant) -> Bool {
+        max(start, min(progressAt, failingSince ?? now)).advanced(byMs: ms) <= now
     }
 
     var reason: String { lastError?.message ?? "the upload timed out" }

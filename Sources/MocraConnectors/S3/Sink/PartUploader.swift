@@ -100,6 +100,10 @@ final class PartUploader: Sendable {
 
     func share() { state.withLock { $0.isShared = true } }
 
+    func isStalled(since start: LoopInstant) -> Bool {
+        client.health.isGraceOver(ms: StoreHealth.shardGraceMs, since: start, at: .now())
+    }
+
     func addMisfits(_ count: Int, _ column: String) {
         state.withLock {
             $0.misfits = ($0.misfits.count + count, $0.misfits.count > 0 ? $0.misfits.column : column)
@@ -286,8 +290,9 @@ final class PartUploader: Sendable {
         guard let closedAt = state.closedAt else {
             return !state.isShared && state.holdsPages && health.isIdle(since: busySince, at: now)
         }
-        // A node repeats the uploads of its sharded and its cancelled runs.
-        let isRepeated = state.isShared || spool.isPersistent && !state.writesManifest
+        // A node repeats the uploads of its sharded and its cancelled runs. Shards have already waited.
+        if state.isShared { return isStalled(since: busySince) }
+        let isRepeated = spool.isPersistent && !state.writesManifest
         return isRepeated
             ? health.isGraceOver(since: closedAt, at: now) : health.isIdle(since: closedAt, at: now)
     }

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import MocraConfiguration
+internal import MocraFastPath
 internal import Synchronization
 
 /// Delivers responses to a bucket, as WARC parts that each have their own index and can be read alone.
@@ -85,6 +86,7 @@ final class S3ArchiveSink: ArchiveUploadingSink, WarningSource {
 
     func setMissingNodes(_ names: [String]) { uploader.setMissingNodes(names) }
     func setPatience(_ patience: UploadPatience) { uploader.patience.callback = patience }
+    func isStalled(since start: LoopInstant) -> Bool { uploader.isStalled(since: start) }
     func share() { uploader.share() }
     func runHasCompleted() { uploader.runHasCompleted() }
 }
@@ -119,6 +121,7 @@ private actor ArchiveSpool {
         self.context = context
         self.events = events
         pages = ArchiveQueue(isCompressed: uploader.destination.compression == .gzip)
+        options.staysCached = true
     }
 
     deinit { thread.stop() }
@@ -167,14 +170,16 @@ private actor ArchiveSpool {
         do throws(SinkError) {
             if part == nil { try open() }
             for (page, _) in batch { try part?.append(page, from: pages.encoder) }
-            try part?.commit(isDurable: isDurable)
+            try part?.startCommit(isDurable: isDurable, record: nil) { [uploader] failure in
+                if let failure { uploader.fail(failure) }
+                for (_, receipt) in batch { receipt.tell(failure) }
+            }
         } catch {
             // The next start cuts off a partial record.
             part = nil
             for (_, receipt) in batch { receipt.tell(error) }
             throw error
         }
-        for (_, receipt) in batch { receipt.tell(nil) }
         if part?.byteCount ?? 0 >= uploader.destination.rotateBytes, uploader.hasRoom { try seal() }
     }
 

@@ -1,4 +1,5 @@
 internal import MocraConfiguration
+internal import MocraFastPath
 internal import Synchronization
 
 /// Delivers items to a bucket, as parts in JSON Lines, CSV or Parquet. `ItemSpool` has the guarantees.
@@ -61,6 +62,7 @@ final class S3ItemSink: ItemUploadingSink, WarningSource {
     }
 
     func setPatience(_ patience: UploadPatience) { uploader.patience.callback = patience }
+    func isStalled(since start: LoopInstant) -> Bool { uploader.isStalled(since: start) }
     func share() { uploader.share() }
     func runHasCompleted() { uploader.runHasCompleted() }
     func setEscapesFormulas(_ escapes: Bool) { spool.escapesFormulas.store(escapes, ordering: .relaxed) }
