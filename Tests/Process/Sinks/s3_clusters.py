@@ -5,7 +5,7 @@ import re
 
 import pytest
 from harness import Cluster, Lab, site_module, wait_until
-from sharding import NATS, sharded, wait_balanced
+from sharding import NATS, STOPPED, sharded, wait_balanced
 from Sinks.s3_servers import Gateway, environment, error, require
 from web import Web
 
@@ -114,7 +114,7 @@ def test_a_stopping_shard_does_not_wait_for_a_store_that_is_down(lab: Lab, part_
     gateway.fault = lambda call: error(503, "SlowDown") if call.method == "PUT" else gateway.forward(call)
     run = node.dispatch("pages")
     wait_until("pages or a pause", lambda: len(web.log) > 30 or "retrying" in node.log)
-    assert node.stop() == 0
+    assert node.stop() == STOPPED
     waits = [int(ms) for ms in re.findall(r"is closed, after (\d+) ms", node.log)]
     assert len(waits) == 2 and 5_000 < max(waits) < 15_000, "a healthy store would get 15 s"
     gateway.fault = None
