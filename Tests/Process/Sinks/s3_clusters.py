@@ -4,7 +4,7 @@ import json
 import re
 
 import pytest
-from harness import Cluster, Lab, site_module, wait_until
+from harness import STEADY_RAFT, Cluster, Lab, site_module, wait_until
 from sharding import NATS, STOPPED, sharded, wait_balanced
 from Sinks.s3_servers import Gateway, environment, error, require
 from web import Web
@@ -106,8 +106,9 @@ def test_a_stopping_shard_does_not_wait_for_a_store_that_is_down(lab: Lab, part_
         {"type": "s3", "url": f"s3://{bucket}/{name}/a.{name}", "rotate_bytes": part_bytes}
         for name in ("jsonl", "warc")
     ]
-    config = {"modules": [web.module()], "sinks": sinks}
-    cluster = Cluster(lab, sharded(NATS(lab), 2, config, {"politeness": {"delay_ms": 150}}))
+    config = {"modules": [web.module()], "sinks": sinks, "politeness": {"delay_ms": 150}}
+    # A short lease would end the wait too.
+    cluster = Cluster(lab, sharded(NATS(lab), 2, config, STEADY_RAFT))
     node = cluster.add()
     node.environment = environment(gateway.endpoint)
     wait_balanced(cluster.start())
@@ -116,7 +117,7 @@ def test_a_stopping_shard_does_not_wait_for_a_store_that_is_down(lab: Lab, part_
     wait_until("pages or a pause", lambda: len(web.log) > 30 or "retrying" in node.log)
     assert node.stop() == STOPPED
     waits = [int(ms) for ms in re.findall(r"is closed, after (\d+) ms", node.log)]
-    assert len(waits) == 2 and 5_000 < max(waits) < 15_000, "a healthy store would get 15 s"
+    assert len(waits) == 2 and 5_000 < max(waits) < 15_000, f"a healthy store would get 15 s: {waits}"
     gateway.fault = None
     node.start().wait_for_run(run, timeout=120)
     assert sorted({item["url"] for item in store.items(bucket, "jsonl/")}) == web.urls()
