@@ -454,9 +454,8 @@ final class PersistentCommitPath: CommitPath {
     }
 
     private func holdRules(of lane: isolated CrawlLane) -> HoldRules {
-        let settings = context.plan.configuration.frontier
-        return HoldRules(
-            DeferralCheck(settings, lane.frontier.hosts.rules, durable.frontier), isEnabled: holdsHosts)
+        HoldRules(
+            DeferralCheck(context.plan, lane.frontier.hosts.rules, durable.frontier), isEnabled: holdsHosts)
     }
 
     private func recheck(_ rules: HoldRules, of domain: String?, on lane: isolated CrawlLane) {
