@@ -45,6 +45,9 @@ package enum CommandVersion {
     private static let linkBatches: UInt8 = 7
     /// Introduced stopping and changing a run, moving it to the shards, and the heirs of shards.
     package static let steering: UInt8 = 7
+    /// Introduced the spelling of a request's URL, the files of feeds, and a job's pattern files, dropped
+    /// parameters and pages beyond the scope.
+    package static let urlControls: UInt8 = 7
     /// The newest version that this build understands.
     package static let supported: UInt8 = 7
 

@@ -62,7 +62,11 @@ package struct CrawlJobCompiler: JobCompiler {
         // No engine starts for a job that does not decode, because `register` throws.
         guard let stored = try? Stored(job) else { return (place.configuration, nil) }
         var configuration = JobPolicy.apply(stored.plan, to: place.configuration).configuration
-        configuration.frontier.blockLists += stored.plan.blockLists.orEmpty.map { "\(place.lists)/\($0)" }
+        var plan = stored.plan
+        plan.changeLists { "\(place.lists)/\($0)" }
+        configuration.frontier.blockLists += plan.blockLists.orEmpty
+        configuration.frontier.includeLists += plan.includeLists.orEmpty
+        configuration.frontier.excludeLists += plan.excludeLists.orEmpty
         // `accept` has checked the time.
         return (configuration, try? CrawlJob(maxTime: stored.maxTime).maxTimeMs())
     }
@@ -127,9 +131,29 @@ package struct CrawlJobCompiler: JobCompiler {
             Terminal.printError("warning: \(option.flag) stays behind: \(reason)")
             option.clear(in: &job)
         }
-        if let refusal = JobPolicy.apply(job.plan, to: place.configuration).refusals.first {
-            throw JobRefusal(refusal)
+        let (configuration, refusals) = JobPolicy.apply(job.plan, to: place.configuration)
+        if let refusal = refusals.first { throw JobRefusal(refusal) }
+        try checkURLControls(of: job.plan, configuration.frontier, in: place)
+    }
+
+    private static func checkURLControls(of plan: CrawlPlan, _ own: FrontierConfiguration, in place: JobPlace)
+        throws(JobRefusal)
+    {
+        let node = place.configuration.frontier
+        // A URL needs to match only one include pattern, so a further one would loosen the node's.
+        if plan.includeLists != nil || own.include != node.include,
+            !(node.include + node.includeLists).isEmpty
+        {
+            throw JobRefusal(
+                "--include, --include-from: the node has include patterns, which a job cannot replace")
         }
+        let usesControls =
+            plan.includeLists != nil || plan.excludeLists != nil || own.takesOneHop != node.takesOneHop
+            || own.droppedParameters != node.droppedParameters
+        guard usesControls, place.hasOlderMembers else { return }
+        throw JobRefusal(
+            "--include-from, --exclude-from, --drop-param and --one-hop need command version 7 in the"
+                + " cluster: finish upgrading its nodes")
     }
 
     /// Checks a new job, and copies its lists.
@@ -161,11 +185,9 @@ package struct CrawlJobCompiler: JobCompiler {
             try DurableFile.save("\(place.lists)/\(Self.ranksName)", ranks.encoded)
             files.append(Self.ranksName)
         }
-        job.plan.blockLists.orEmpty = try job.plan.blockLists.orEmpty.enumerated().map { index, source in
-            try sources.copyBlockList(source, as: "block-list-\(index + 1)")
-        }
+        try Self.copyLists(of: &job.plan, sources)
         return StoredJob(
-            plan: try Stored(job).encoded(), files: files + job.plan.blockLists.orEmpty,
+            plan: try Stored(job).encoded(), files: files + job.plan.watchedPaths,
             domains: ModuleTraits.domains(of: job.plan.starts))
     }
 
@@ -209,11 +231,14 @@ package struct CrawlJobCompiler: JobCompiler {
         return changed
     }
 
-    /// Replaces the plan's block lists with their copies in the job's directory.
+    /// Replaces the plan's block lists and pattern files with their copies in the job's directory.
     private static func copyLists(of plan: inout CrawlPlan, _ sources: JobSources, suffix: String = "") throws
     {
-        plan.blockLists.orEmpty = try plan.blockLists.orEmpty.enumerated().map { index, source in
-            try sources.copyBlockList(source, as: "block-list-\(index + 1)\(suffix)")
+        for (name, paths) in CrawlPlan.watchedLists {
+            plan[keyPath: paths].orEmpty = try plan[keyPath: paths].orEmpty.enumerated().map {
+                index, source in
+                try sources.copyList(source, flag: "--" + name, as: "\(name)-\(index + 1)\(suffix)")
+            }
         }
     }
 
@@ -260,8 +285,4 @@ extension CrawlJob {
     }
 
     func maxTimeMs() throws -> Int? { try maxTime.map { try TimeSpan.milliseconds($0, flag: "--max-time") } }
-}
-
-extension CrawlPlan {
-    var watchedPaths: [String] { blockLists.orEmpty }
 }

@@ -169,8 +169,8 @@ struct JobRoutes: RouteGroup {
             configuration.jobs.prefixes.removeAll { !$0.prefix { $0 != "?" }.contains("{account}") }
         }
         var place = NodeJob.place(of: record, manager.setup, configuration, manager.files)
-        place.hasOlderMembers = cluster?.control.supports(CommandVersion.steering) == false
         place.keepsTimeLimit = keepsTimeLimit
+        place.hasOlderMembers = cluster?.control.supports(CommandVersion.urlControls) == false
         do {
             return try compiler.accept(file, over: record.job, in: place)
         } catch let refusal as JobRefusal {
