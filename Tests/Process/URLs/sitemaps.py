@@ -54,6 +54,7 @@ def test_without_a_page_budget_the_next_sitemap_waits_for_the_pages_and_all_are_
 
 def test_a_recrawl_reads_the_sitemaps_first_and_reports_no_change(lab: Lab) -> None:
     site = indexed_site(lab, 5, 2)
+    site.pages["/map0"].body = site.pages["/map0"].body.replace("</loc>", "</loc><priority>1</priority>")
     crawl(lab, site, "--sitemap", "--changes")
     site.requests.clear()
     items, summary = crawl(lab, site, "--sitemap", "--changes")

@@ -447,6 +447,8 @@ final class PersistentCommitPath: CommitPath {
     }
 
     func requeueDeferred(_ reason: DeferredURLs.Reason, of domain: String?, on lane: isolated CrawlLane) {
+        // A link that the earlier patterns refused must reach the store again.
+        if reason == .excluded { submitted = SubmittedURLs(context.limits) }
         let requeue = DeferredRequeue(
             reason: reason, domain: domain, durable: durable, lane: lane.index, laneCount: lane.peers.count)
         let check = holdRules(of: lane).check

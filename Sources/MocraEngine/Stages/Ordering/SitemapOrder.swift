@@ -8,11 +8,12 @@ import MocraFastPath
 final class SitemapOrder: Feature, VerdictStage {
     /// The pages of a sitemap that go before the next one, so that sitemaps take a quarter of the fetches.
     private static let pagesPerTurn: Int = 3
-    /// Below that of every entry of a sitemap.
+    /// Above and below the priority of every entry of a sitemap.
+    private static let firstPriority: Int = 16
     private static let lastPriority: Int = -11
 
     private let context: RunContext
-    /// By module, how many of a seed's sitemaps may go before its pages. 0 leaves them as they are.
+    /// By module, how many of a seed's sitemaps may go before its pages. 0 if all of them do.
     private let shares: [Int]
 
     init?(_ context: RunContext) {
@@ -37,7 +38,13 @@ final class SitemapOrder: Feature, VerdictStage {
                 requests[index].node = SitePage.key
             }
         }
-        if shares[attempt.module] > 0 { Self.divide(own ?? shares[attempt.module], among: &requests) }
+        if shares[attempt.module] > 0 {
+            Self.divide(own ?? shares[attempt.module], among: &requests)
+        } else {
+            for index in requests.indices where requests[index].node == SiteSitemap.key {
+                requests[index].priority = Self.firstPriority
+            }
+        }
         if own != nil, shares[attempt.module] > 1 { Self.advanceBestPages(in: &requests) }
         attempt.output = attempt.output.replacing(requests: requests, keepsLinks: true)
         return verdict
