@@ -262,13 +262,25 @@ extension EngineConfiguration {
             "frontier.canonicalize",
             .texts(\.frontier.canonicalize, lengthMax: 32, .names(FrontierConfiguration.rules.map(\.key))),
             "URL normalisation rules used to deduplicate links. Redirect targets always use the"
-                + " default rules."),
+                + " default rules. percent_case and empty_query do not change what is sent."),
         ConfigurationKey(
             "frontier.include", .texts(\.frontier.include, lengthMax: 4_096, .patterns),
             "Follow only discovered URLs that match one of these patterns. Seed URLs are exempt."),
         ConfigurationKey(
             "frontier.exclude", .texts(\.frontier.exclude, lengthMax: 4_096, .patterns),
             "Skip discovered URLs that match any of these patterns."),
+        ConfigurationKey(
+            "frontier.include_lists", .texts(\.frontier.includeLists, lengthMax: 4_096),
+            "Files with more patterns for frontier.include, one on each line. Changes apply at once."),
+        ConfigurationKey(
+            "frontier.exclude_lists", .texts(\.frontier.excludeLists, lengthMax: 4_096),
+            "Files with more patterns for frontier.exclude, one on each line. Changes apply at once."),
+        ConfigurationKey(
+            "frontier.drop_parameters", .texts(\.frontier.droppedParameters, lengthMax: 256),
+            "Query parameters to remove from links. A final * matches any ending, so * alone removes all."),
+        ConfigurationKey(
+            "frontier.one_hop", .boolean(\.frontier.takesOneHop),
+            "In a site crawl, also fetch linked pages beyond the scope, without following their links."),
         ConfigurationKey(
             "frontier.block_lists", .texts(\.frontier.blockLists, lengthMax: 4_096),
             "Files of domains that get no request: plain, hosts, AdGuard or dnsmasq. Changes apply at once."),

@@ -173,6 +173,13 @@ public struct FrontierConfiguration: Sendable, Equatable {
     /// `exclude`.
     public var include: [String] = []
     public var exclude: [String] = []
+    /// Files with more such patterns, one on each line. They are read again when they change.
+    package var includeLists: [String] = []
+    package var excludeLists: [String] = []
+    /// The query parameters to remove from links. A name that ends in `*` is a prefix.
+    package var droppedParameters: [String] = []
+    /// Whether a site crawl fetches the pages beyond its scope that it links to.
+    package var takesOneHop: Bool = false
     /// Files of domains that get no request, with their subdomains. They are read again when they change.
     public var blockLists: [String] = []
     /// Whether links with `rel=nofollow` are followed.

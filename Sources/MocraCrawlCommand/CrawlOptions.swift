@@ -6,8 +6,9 @@ extension CrawlCommand {
         @Option(
             help: ArgumentHelp(
                 """
-                Read seed URLs or domains from a file. It may be text, CSV, TSV, JSON or JSON Lines, also in \
-                gzip, zstd or ZIP. Use - for standard input, or an s3:// URL. Repeatable.
+                Read seed URLs or domains from a file. It may be text, CSV, TSV, JSON, JSON Lines, a \
+                sitemap, a feed or OPML, also in gzip, zstd or ZIP. Use - for standard input, or an s3:// \
+                URL. Repeatable.
                 """, valueName: "file"))
         var from: [String] = []
         @Flag(
@@ -52,6 +53,27 @@ extension CrawlCommand {
             help: ArgumentHelp(
                 "Skip links whose URL matches this regular expression. Repeatable.", valueName: "regex"))
         var exclude: [String] = []
+        @Option(
+            help: ArgumentHelp(
+                "As --include, with one expression on each line of this file. Changes to the file apply"
+                    + " during the crawl. Repeatable.", valueName: "file"))
+        var includeFrom: [String] = []
+        @Option(
+            help: ArgumentHelp(
+                "As --exclude, with one expression on each line of this file. Changes to the file apply"
+                    + " during the crawl. Repeatable.", valueName: "file"))
+        var excludeFrom: [String] = []
+        @Option(
+            help: ArgumentHelp(
+                "Remove these query parameters from links, such as sort,utm_*, or '*' for all. Seeds and"
+                    + " redirect targets keep theirs. Repeatable.", valueName: "names"))
+        var dropParam: [String] = []
+        @Flag(
+            help: """
+                Also fetch linked pages on other hosts, without following their links or sending them \
+                credentials.
+                """)
+        var oneHop: Bool = false
         @Option(
             help: ArgumentHelp(
                 "Send no request to the domains in this file, or their subdomains. Changes to the file apply"

@@ -82,6 +82,11 @@ package struct CrawlPlan: Codable, Equatable {
     var detectsLanguage: Bool?
     var writesLinks: Bool?
     var blockLists: [String]?
+    var includeLists: [String]?
+    var excludeLists: [String]?
+    /// Separated by spaces.
+    var droppedParameters: String?
+    var takesOneHop: Bool?
     var skipsNofollow: Bool?
     /// Those of `starts` that were bare domains; nil without any.
     var bareStarts: [String]?
@@ -108,7 +113,18 @@ package struct CrawlPlan: Codable, Equatable {
         config = config.map(local)
         caFile = caFile.map(local)
         identity = identity.map(local)
-        blockLists = blockLists?.map(local)
+        changeLists(local)
+    }
+
+    /// The options that name files which a crawl reads again when they change.
+    static var watchedLists: [(name: String, paths: WritableKeyPath<CrawlPlan, [String]?>)] {
+        [("block-list", \.blockLists), ("include-from", \.includeLists), ("exclude-from", \.excludeLists)]
+    }
+
+    var watchedPaths: [String] { Self.watchedLists.flatMap { self[keyPath: $0.paths] ?? [] } }
+
+    mutating func changeLists(_ change: (String) -> String) {
+        for (_, paths) in Self.watchedLists { self[keyPath: paths] = self[keyPath: paths]?.map(change) }
     }
 
     /// Splits `KEY=VALUE`. The value is nil without an `=`.
@@ -123,6 +139,7 @@ package struct CrawlPlan: Codable, Equatable {
             return "--depth"
         }
         if allowHost.count > earlier.allowHost.count { return "--allow-host" }
+        if takesOneHop == true, earlier.takesOneHop != true { return "--one-hop" }
         if earlier.include != nil, include != earlier.include { return "--include" }
         let excluded = Set((exclude ?? "").split(separator: " "))
         if !excluded.isSuperset(of: (earlier.exclude ?? "").split(separator: " ")) { return "--exclude" }

@@ -115,6 +115,8 @@ extension CrawlPlan {
         }
         for text in set ?? [] where !Self.isDownloaderSetting(text) { try Self.set(text, in: &configuration) }
         configuration.frontier.blockLists += blockLists ?? []
+        configuration.frontier.includeLists += includeLists ?? []
+        configuration.frontier.excludeLists += excludeLists ?? []
         configuration.channel.backend = state == nil ? .memory : .rocksdb
         if let state { configuration.node.dataDirectory = state }
         if proxies == nil {

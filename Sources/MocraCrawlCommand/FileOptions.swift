@@ -38,6 +38,11 @@ struct FileOptions: ParsableArguments {
             there are any. Items are written only with -o.
             """)
     var checkLinks = false
+    @Option(
+        help: ArgumentHelp(
+            "With --check-links, count these statuses as working, such as 403,500-599. Repeatable.",
+            valueName: "statuses"))
+    var acceptStatus: [String] = []
 
     func validate() throws {
         if let reason = save.flatMap(RemoteFiles.refusal) { throw ValidationError("--save: \(reason)") }
@@ -49,7 +54,8 @@ struct FileOptions: ParsableArguments {
         let plan = FilePlan(
             directory: save.map { RemoteFiles.store(for: $0) == nil ? URL(fileURLWithPath: $0).path : $0 },
             types: types.map { String($0.trimmed) },
-            patterns: saveMatch, fetchesAssets: assets, checksLinks: checkLinks)
+            patterns: saveMatch, fetchesAssets: assets, checksLinks: checkLinks,
+            acceptedStatuses: acceptStatus.isEmpty ? nil : acceptStatus)
         return plan == FilePlan() ? nil : plan
     }
 }
@@ -61,6 +67,7 @@ struct FilePlan: Codable, Equatable {
     var patterns: [String] = []
     var fetchesAssets = false
     var checksLinks = false
+    var acceptedStatuses: [String]?
 
     /// The kinds of assets, under their groups' names in `--save-type`.
     private static let groups: [PageAsset.Kind: String] = [
@@ -76,6 +83,30 @@ struct FilePlan: Codable, Equatable {
         // Only style sheets name fonts.
         if kinds.contains(.font) { kinds.insert(.stylesheet) }
         return fetchesAssets ? kinds.union(Self.usualAssets) : kinds
+    }
+
+    /// Those of `--accept-status`.
+    func statuses() throws -> Set<Int> {
+        guard let acceptedStatuses else { return [] }
+        guard checksLinks else {
+            throw ExitError(ExitError.wrongUse, "--accept-status requires --check-links")
+        }
+        var statuses: Set<Int> = []
+        for part in acceptedStatuses.flatMap({ $0.split(separator: ",", omittingEmptySubsequences: false) }) {
+            let ends = part.split(separator: "-", omittingEmptySubsequences: false).map {
+                Int($0.trimmed) ?? 0
+            }
+            guard let first = ends.first, let last = ends.last, ends.count <= 2, first >= 100, first <= last,
+                last <= 999
+            else {
+                throw ExitError(
+                    ExitError.wrongUse,
+                    "--accept-status: found \(String(part.prefix(40)).debugDescription), accepted: statuses"
+                        + " and ranges, such as 403,500-599")
+            }
+            statuses.formUnion(first...last)
+        }
+        return statuses
     }
 
     func saving() throws -> FileSaving? {

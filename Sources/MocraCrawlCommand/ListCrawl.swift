@@ -13,7 +13,10 @@ extension CrawlPlan {
         var job = CrawlJob(plan: self)
         // A list has depth 0 anyway, and a link check can leave links out.
         if depth.flatMap({ Int($0) }) == 0 { job.plan.depth = nil }
-        if checksLinks { job.plan.exclude = nil }
+        if checksLinks {
+            job.plan.exclude = nil
+            job.plan.excludeLists = nil
+        }
         if let flag = job.conflict(with: "list")?.flag {
             throw ExitError(
                 ExitError.wrongUse, "--list follows no links and writes one row for each input: omit \(flag)")

@@ -141,6 +141,12 @@ struct ListFile {
     }
 
     private func open(_ path: String, bytesMax: Int) throws -> TextReader {
+        guard !["http://", "https://"].contains(where: path.lowercased().hasPrefix) else {
+            throw ExitError(
+                ExitError.wrongUse,
+                "--from reads a file, - or an s3:// URL: download the list first, or pass a sitemap's or"
+                    + " feed's URL as a seed")
+        }
         do {
             let file =
                 path == "-"

@@ -68,6 +68,10 @@ extension CrawlPlan {
 
     /// The fields that the options add to items. Refuses options that cannot be combined.
     func featureFields() throws -> [String] {
+        _ = try files?.statuses()
+        guard !checksLinks || droppedParameters == nil else {
+            throw ExitError(ExitError.wrongUse, "--check-links tests each link as it is: omit --drop-param")
+        }
         if try languageDetector() != nil, module != nil {
             throw ExitError(
                 ExitError.wrongUse,
@@ -125,9 +129,10 @@ extension CrawlPlan {
     func linkReport(_ summary: RunSummary, state: String?) async throws -> LinkReport? {
         guard checksLinks, summary.outcome != .stopped, summary.outcome != .cancelled else { return nil }
         let index = try Self.index(state: state)
+        let statuses = try files?.statuses() ?? []
         do {
             let run = try state.map { try StoredRun(reading: $0) }
-            let report = try await LinkReport.read(index, run: run)
+            let report = try await LinkReport.read(index, run: run, accepting: statuses)
             await run?.close()
             await index.close()
             return report

@@ -78,6 +78,9 @@ extension CrawlPlan {
         ]
         let lists = spider == nil ? try declaredModules()?.flatMap(\.seedFiles) ?? [] : []
         return single.compactMap { flag, path in path.map { (flag, $0) } }
-            + (blockLists ?? []).map { ("--block-list", $0) } + lists.map { ("a module's start", $0) }
+            + Self.watchedLists.flatMap { name, paths in
+                self[keyPath: paths].orEmpty.map { ("--" + name, $0) }
+            }
+            + lists.map { ("a module's start", $0) }
     }
 }

@@ -27,6 +27,8 @@ package struct JobPlace: Sendable {
     package var sinks: [(name: String, sink: ConfiguredSink)] = []
     /// `jobs.prefixes`, with the account's name filled in.
     package var prefixes: [String] = []
+    /// Whether the run may go to a member of version 0.5.0, which ignores the options that it does not know.
+    package var hasOlderMembers: Bool = false
 
     package init(configuration: EngineConfiguration, lists: String, uploads: String, state: String?) {
         self.configuration = configuration

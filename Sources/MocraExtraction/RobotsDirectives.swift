@@ -14,6 +14,8 @@ public struct RobotsDirectives: Sendable, Equatable {
     public var nofollow = false
     /// From this time on, the page is treated as `noindex`.
     public var unavailableAfter: WallClockInstant?
+    /// Those of `noai` and `noimageai` that it has. Only a crawl with a purpose obeys them.
+    package private(set) var aiRefusals: [String] = []
 
     /// Creates directives that forbid nothing.
     public init() {}
@@ -72,6 +74,8 @@ public struct RobotsDirectives: Sendable, Equatable {
             case "noindex": noindex = true
             case "nofollow": nofollow = true
             case "none": (noindex, nofollow) = (true, true)
+            case "noai", "noimageai":
+                if !aiRefusals.contains(String(word)) { aiRefusals.append(String(word)) }
             default: break
             }
         }

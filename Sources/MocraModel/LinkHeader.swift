@@ -50,7 +50,10 @@ package enum LinkHeader {
 
 extension Response {
     /// The target of a `Link` header with this relation type, such as `next`, given in lower case.
-    public func headerLink(_ relation: String) -> WebURL? {
+    public func headerLink(_ relation: String) -> WebURL? { writtenHeaderLink(relation)?.foldingSpelling }
+
+    /// `headerLink` as the server wrote it.
+    package func writtenHeaderLink(_ relation: String) -> WebURL? {
         guard header("link") != nil else { return nil }
         var target: String?
         forEachHeader { name, value in
@@ -58,6 +61,6 @@ extension Response {
                 target = LinkHeader.target(of: relation, in: value)
             }
         }
-        return target.flatMap { Redirects.target(of: $0, from: url) }
+        return target.flatMap { Redirects.target(of: $0, from: request.sentURL) }
     }
 }

@@ -1,10 +1,11 @@
 package import MocraFastPath
 
 extension Redirects {
-    /// Resolves a Location header against the response's URL. Nil if it is not an http or https URL.
+    /// Resolves a Location header against the response's URL, and keeps its spelling. Nil if it is not an
+    /// http or https URL.
     package static func target(of location: String, from url: WebURL) -> WebURL? {
         do {
-            return try WebURL(location, base: url).withoutCredentials.canonicalized()
+            return try WebURL(location, base: url).withoutCredentials.canonicalized(.fragment)
         } catch {
             // With an unusable Location, the response is handled by its status and is not a fetch failure.
             return nil
@@ -21,7 +22,7 @@ extension Redirects {
     package static func follow(_ pending: PendingRequest, status: Int, to target: WebURL) -> PendingRequest {
         var next = pending
         next.redirectChain.append(pending.request.url)
-        next.request.url = target
+        next.request.move(to: target)
         // Only the first request bypasses deduplication. Otherwise a redirect loop would never be detected.
         next.request.dontFilter = false
         // With the same key, the target would be dropped as a duplicate of its own source.

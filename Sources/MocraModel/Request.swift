@@ -23,6 +23,7 @@ public struct Request: Sendable {
         var idempotencyKey: String?
         var work: RequestWork?
         var render: RenderOptions?
+        var spelling: String?
     }
 
     private final class SharedDetails: Sendable {
@@ -127,6 +128,12 @@ public struct Request: Sendable {
     package var work: RequestWork? {
         get { shared?.value.work }
         set { if newValue != shared?.value.work { details.work = newValue } }
+    }
+
+    /// The path and query as they were written, if `url` spells them differently. See `sentURL`.
+    package var spelling: String? {
+        get { shared?.value.spelling }
+        set { if newValue != shared?.value.spelling { details.spelling = newValue } }
     }
 
     /// Whether it is a GET request without headers, `meta` or other details.

@@ -78,18 +78,20 @@ package struct RequestWork: Sendable, Equatable {
 }
 
 extension Request {
-    /// `meta`, `work` and `render` together, as rows and dead letters store them.
+    /// `meta`, `work`, `render` and `spelling` together, as rows and dead letters store them.
     package var storedMeta: [String: String] {
         get {
             var stored = meta
             if let work { stored[RequestWork.metaKey] = work.text }
             if let render { stored[RenderOptions.metaKey] = render.text }
+            if let spelling { stored[Self.spellingKey] = spelling }
             return stored
         }
         set {
             var own = newValue
             work = own.removeValue(forKey: RequestWork.metaKey).flatMap(RequestWork.init(text:))
             render = own.removeValue(forKey: RenderOptions.metaKey).flatMap(RenderOptions.init(text:))
+            spelling = own.removeValue(forKey: Self.spellingKey)
             meta = own
         }
     }

@@ -106,10 +106,7 @@ extension Response {
     /// URL. Otherwise nil.
     ///
     /// Source: RFC 9110 §15.4. The request's fragment is not inherited, since fragments are never sent.
-    public var redirectTarget: WebURL? {
-        guard Redirects.statuses.contains(status), let location = header("location") else { return nil }
-        return Redirects.target(of: location, from: url)
-    }
+    public var redirectTarget: WebURL? { writtenRedirectTarget?.foldingSpelling }
 
     /// Title, links and base of an HTML page, or the links of a Markdown document. A `Refresh` header and
     /// `Link: rel="next"` add a link to a response of any type.
@@ -118,16 +115,19 @@ extension Response {
     public var page: PageFacts { facts.value { scan.facts } }
 
     /// As `page`, without resolving each link.
-    package var scan: PageScan {
-        facts.scan {
-            let scan = bodyScan
-            if let target = refreshTarget { scan.links.prepend(PageLink(url: target, kind: .metaRefresh)) }
-            if let next = headerLink("next") { scan.links.prepend(PageLink(url: next, kind: .link)) }
-            return scan
+    package var scan: PageScan { facts.scan { scan(at: url) } }
+
+    /// Scans the response as if it had come from this URL.
+    func scan(at url: WebURL) -> PageScan {
+        let scan = bodyScan(at: url)
+        if let target = refreshTarget(at: url) {
+            scan.links.prepend(PageLink(url: target, kind: .metaRefresh))
         }
+        if let next = writtenHeaderLink("next") { scan.links.prepend(PageLink(url: next, kind: .link)) }
+        return scan
     }
 
-    private var bodyScan: PageScan {
+    private func bodyScan(at url: WebURL) -> PageScan {
         let type = contentType
         guard type.map(\.isHTML) ?? withBody({ ContentType.sniffsAsHTML($0) }) else {
             if MarkdownLinks.isMarkdown(type, url: url) {
@@ -137,7 +137,7 @@ extension Response {
         }
         let isXML = type?.isXHTML ?? false
         let built = facts.searched.withLock { $0.html }
-        let tree = expectsTree ? document : built
+        let tree = url != self.url ? nil : expectsTree ? document : built
         if let tree, let scan = HTMLExtractor.scan(tree, isXML: isXML) { return scan }
         return withBody { body in
             HTMLExtractor.scan(body, documentURL: url, charset: type?.charset, isXML: isXML)
@@ -145,7 +145,7 @@ extension Response {
     }
 
     /// The URL in a `Refresh` header, which has the syntax of the `meta` element.
-    private var refreshTarget: WebURL? {
+    private func refreshTarget(at url: WebURL) -> WebURL? {
         guard let field = header("refresh") else { return nil }
         let bytes = Array(field.utf8)
         guard let range = RefreshDirective.urlRange(in: bytes.span) else { return nil }
@@ -169,10 +169,12 @@ extension Response {
     }
 
     /// The links that the page lets this crawler follow: all, unless its `robots` say otherwise.
-    public var followableLinks: [PageLink] {
+    public var followableLinks: [PageLink] { followable(among: page.links) }
+
+    package func followable(among links: [PageLink]) -> [PageLink] {
         let robots = robots
-        if robotsPolicy.followsAll(robots) { return page.links }
-        return page.links.filter { robotsPolicy.follows($0, robots) }
+        if robotsPolicy.followsAll(robots) { return links }
+        return links.filter { robotsPolicy.follows($0, robots) }
     }
 
     /// Whether `followableLinks` has all links of the page.

@@ -49,6 +49,8 @@ struct ConfigurationTests {
             ("download_config.warc_bodies", "decoded", nil), ("download_config.warc_languages", "false", nil),
             ("frontier.block_lists", "-", nil), ("frontier.follow_nofollow", "true", nil),
             ("frontier.merge_mirrors", "true", nil),
+            ("frontier.include_lists", "-", nil), ("frontier.exclude_lists", "-", nil),
+            ("frontier.drop_parameters", "-", nil), ("frontier.one_hop", "false", nil),
             ("crawler.task_max_errors", "100", nil), ("crawler.module_max_errors", "20", nil),
             ("crawler.module_locker_ttl", "60", "s"),
             ("channel_config.capacity", "1024", nil), ("channel_config.backend", "memory", nil),
@@ -86,7 +88,7 @@ struct ConfigurationTests {
     @Test func `each expected configuration key is declared once, and no other`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
-        #expect(names.count == 193)
+        #expect(names.count == 197)
     }
 
     @Test(arguments: [("8Mbit", 1_000_000), ("1.5Mbit", 187_500), ("0.5MB", 500_000), ("1.2.3MB", nil)])

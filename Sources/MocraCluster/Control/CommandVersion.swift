@@ -43,6 +43,9 @@ package enum CommandVersion {
     package static let outputPages: UInt8 = 6
     /// Introduced waiting links, small hosts and indexed logs, for runs that are submitted from then on.
     private static let linkBatches: UInt8 = 7
+    /// Introduced the spelling of a request's URL, the files of feeds, and a job's pattern files, dropped
+    /// parameters and pages beyond the scope.
+    package static let urlControls: UInt8 = 7
     /// The newest version that this build understands.
     package static let supported: UInt8 = 7
 

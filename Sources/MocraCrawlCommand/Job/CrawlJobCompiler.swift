@@ -62,7 +62,11 @@ package struct CrawlJobCompiler: JobCompiler {
         // No engine starts for a job that does not decode, because `register` throws.
         guard let stored = try? Stored(job) else { return (place.configuration, nil) }
         var configuration = JobPolicy.apply(stored.plan, to: place.configuration).configuration
-        configuration.frontier.blockLists += stored.plan.blockLists.orEmpty.map { "\(place.lists)/\($0)" }
+        var plan = stored.plan
+        plan.changeLists { "\(place.lists)/\($0)" }
+        configuration.frontier.blockLists += plan.blockLists.orEmpty
+        configuration.frontier.includeLists += plan.includeLists.orEmpty
+        configuration.frontier.excludeLists += plan.excludeLists.orEmpty
         // `accept` has checked the time.
         return (configuration, try? CrawlJob(maxTime: stored.maxTime).maxTimeMs())
     }
@@ -108,9 +112,29 @@ package struct CrawlJobCompiler: JobCompiler {
             Terminal.printError("warning: \(option.flag) stays behind: \(reason)")
             option.clear(in: &job)
         }
-        if let refusal = JobPolicy.apply(job.plan, to: place.configuration).refusals.first {
-            throw JobRefusal(refusal)
+        let (configuration, refusals) = JobPolicy.apply(job.plan, to: place.configuration)
+        if let refusal = refusals.first { throw JobRefusal(refusal) }
+        try checkURLControls(of: job.plan, configuration.frontier, in: place)
+    }
+
+    private static func checkURLControls(of plan: CrawlPlan, _ own: FrontierConfiguration, in place: JobPlace)
+        throws(JobRefusal)
+    {
+        let node = place.configuration.frontier
+        // A URL needs to match only one include pattern, so a further one would loosen the node's.
+        if plan.includeLists != nil || own.include != node.include,
+            !(node.include + node.includeLists).isEmpty
+        {
+            throw JobRefusal(
+                "--include, --include-from: the node has include patterns, which a job cannot replace")
         }
+        let usesControls =
+            plan.includeLists != nil || plan.excludeLists != nil || own.takesOneHop != node.takesOneHop
+            || own.droppedParameters != node.droppedParameters
+        guard usesControls, place.hasOlderMembers else { return }
+        throw JobRefusal(
+            "--include-from, --exclude-from, --drop-param and --one-hop need command version 7 in the"
+                + " cluster: finish upgrading its nodes")
     }
 
     /// Checks a new job, and copies its lists.
@@ -141,11 +165,14 @@ package struct CrawlJobCompiler: JobCompiler {
             try DurableFile.save("\(place.lists)/\(Self.ranksName)", ranks.encoded)
             files.append(Self.ranksName)
         }
-        job.plan.blockLists.orEmpty = try job.plan.blockLists.orEmpty.enumerated().map { index, source in
-            try sources.copyBlockList(source, as: "block-list-\(index + 1)")
+        for (name, paths) in CrawlPlan.watchedLists {
+            let copies = try job.plan[keyPath: paths].orEmpty.enumerated().map { index, source in
+                try sources.copyList(source, flag: "--" + name, as: "\(name)-\(index + 1)")
+            }
+            job.plan[keyPath: paths].orEmpty = copies
         }
         return StoredJob(
-            plan: try Stored(job).encoded(), files: files + job.plan.blockLists.orEmpty,
+            plan: try Stored(job).encoded(), files: files + job.plan.watchedPaths,
             domains: ModuleTraits.domains(of: job.plan.starts))
     }
 

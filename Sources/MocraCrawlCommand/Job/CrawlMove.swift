@@ -119,7 +119,7 @@ package final class CrawlMove {
         let set = plan.set.orEmpty.map { CrawlPlan.setting($0).key }
         let keys = EngineConfiguration.keys.map(\.name)
             .filter { layers.source(of: $0) != .builtIn && !flagged.contains($0) }.adding(set)
-            .filter { $0 != "frontier.block_lists" && !$0.hasPrefix("encryption.") }
+            .filter { !$0.hasSuffix("_lists") && !$0.hasPrefix("encryption.") }
         if case let dropped = keys.filter({ !JobPolicy.allows(key: $0) }), !dropped.isEmpty {
             Terminal.printError(
                 "mocra: warning: the node's own settings replace \(dropped.joined(separator: ", "))")
@@ -127,6 +127,8 @@ package final class CrawlMove {
         var own = plan
         own.config = nil
         own.blockLists.orEmpty = [].adding(configuration.frontier.blockLists)
+        own.includeLists.orEmpty = [].adding(configuration.frontier.includeLists)
+        own.excludeLists.orEmpty = [].adding(configuration.frontier.excludeLists)
         own.set.orEmpty = keys.filter(JobPolicy.allows).map { "\($0)=\(configuration.text(of: $0) ?? "-")" }
         return own
     }

@@ -42,6 +42,14 @@ extension CrawlJob {
             throw JobRefusal(
                 "a job is one JSON object, as mocra crawl --print-job prints it\(Self.cause(bytes))")
         }
+        // The decoder keeps one of two members in silence.
+        var known: Set<String> = []
+        let names = (try? JSONDocument(String(decoding: bytes, as: UTF8.self)))?.root.names ?? []
+        if let repeated = names.first(where: { !known.insert($0).inserted }) {
+            throw JobRefusal(
+                "\(String(repeated.prefix(60)).debugDescription) occurs twice: keep one, with an array for"
+                    + " several values")
+        }
         if let version = members.removeValue(forKey: Self.versionMember),
             version.value != .text("\(Self.version)")
         {

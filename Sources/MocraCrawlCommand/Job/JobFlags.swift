@@ -71,7 +71,7 @@ package struct JobSubmission {
 
     /// The lists that the node cannot read itself. `-` is standard input.
     package var localLists: [String] {
-        [].adding(job.from).adding(job.plan.blockLists.orEmpty).filter { RemoteFiles.store(for: $0) == nil }
+        [].adding(job.from).adding(job.plan.watchedPaths).filter { RemoteFiles.store(for: $0) == nil }
             + (move.map { [$0.exportPath] } ?? [])
     }
 
@@ -79,7 +79,7 @@ package struct JobSubmission {
     package func file(uploads: [String: String]) -> String {
         var sent = job
         sent.from = job.from.map { uploads[$0] ?? $0 }
-        sent.plan.blockLists = job.plan.blockLists?.map { uploads[$0] ?? $0 }
+        sent.plan.changeLists { uploads[$0] ?? $0 }
         sent.movedCrawl = move.flatMap { uploads[$0.exportPath] }
         return sent.file
     }

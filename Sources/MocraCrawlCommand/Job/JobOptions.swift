@@ -41,6 +41,14 @@ extension JobOption {
         JobOption("allow-host", .texts(\.plan.allowHost), .adds, notWith: ["spider"]),
         JobOption("include", .texts(\.plan.include.words), key: "frontier.include", notWith: ["list"]),
         JobOption("exclude", .texts(\.plan.exclude.words), key: "frontier.exclude", notWith: ["list"]),
+        JobOption("include-from", .texts(\.plan.includeLists.orEmpty), notWith: ["list"]),
+        JobOption("exclude-from", .texts(\.plan.excludeLists.orEmpty), notWith: ["list"]),
+        JobOption(
+            "drop-param", .texts(\.plan.droppedParameters.words), key: "frontier.drop_parameters",
+            notWith: ["list", "spider"]),
+        JobOption(
+            "one-hop", .flag(\.plan.takesOneHop.isOn), key: "frontier.one_hop",
+            notWith: ["list", "module", "spider"]),
         // Earlier block lists stay in force, so that omitting one by mistake never unblocks its domains.
         JobOption("block-list", .texts(\.plan.blockLists.orEmpty), .adds),
         JobOption(
@@ -100,6 +108,9 @@ extension JobOption {
         JobOption(
             "check-links", .flag(\.plan.files.part.checksLinks),
             notOnNode: "its report is read from a local state directory"),
+        JobOption(
+            "accept-status", .texts(\.plan.files.part.acceptedStatuses.orEmpty),
+            notOnNode: "it needs --check-links"),
     ]
 
     private static let state: [JobOption] = [

@@ -21,6 +21,7 @@ enum JobPolicy {
     private static let rules: [String: Rule] = {
         let keys: [(Rule, section: String, names: [String])] = [
             (.any, "frontier", ["strategy", "canonicalize", "strip_session_ids", "merge_mirrors"]),
+            (.any, "frontier", ["one_hop"]),
             (.any, "download_config", ["warc_bodies", "warc_languages", "enable_session"]),
             (.any, "csv", ["escape_formulas"]),
             (
@@ -42,7 +43,7 @@ enum JobPolicy {
             (.atLeast, "politeness", ["delay_ms", "per_address_delay_ms"]),
             (.ifUnset, "frontier", ["include"]),
             (.ifUnset, "download_config", ["user_agent"]),
-            (.adds, "frontier", ["exclude"]),
+            (.adds, "frontier", ["exclude", "drop_parameters"]),
             (.adds, "usage", ["purpose"]),
             (.towards("obey"), "politeness", ["robots"]),
             (.towards("public"), "download_config", ["address_policy"]),

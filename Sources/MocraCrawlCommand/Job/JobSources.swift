@@ -72,9 +72,9 @@ final class JobSources {
         return path
     }
 
-    /// Checks a block list, and copies it to the job's directory. Returns `name`.
-    func copyBlockList(_ source: String, as name: String) throws -> String {
-        let (origin, copy) = (try path(source, flag: "--block-list"), "\(place.lists)/\(name)")
+    /// Checks a block list or a pattern file, and copies it to the job's directory. Returns `name`.
+    func copyList(_ source: String, flag: String, as name: String) throws -> String {
+        let (origin, copy) = (try path(source, flag: flag), "\(place.lists)/\(name)")
         do {
             let file = try RemoteFiles.openList(at: origin, orPath: origin, bytesMax: Self.blockListBytesMax)
             var pending: [UInt8] = []
@@ -83,13 +83,15 @@ final class JobSources {
                 if pending.count >= 4 << 20 { try DurableFile.extend(exchange(&pending, with: []), to: copy) }
             }
             try DurableFile.extend(pending, to: copy)
-            if let skipped = try BlockList(path: copy).skippedRules {
+            if flag != "--block-list" {
+                _ = try PatternList(path: copy)
+            } else if let skipped = try BlockList(path: copy).skippedRules {
                 Terminal.printError("warning: " + skipped.replacing(copy, with: source))
             }
         } catch let error as StoreError {
             throw error
         } catch {
-            throw JobRefusal("--block-list " + renaming("\(error)".replacing(copy, with: source)))
+            throw JobRefusal("\(flag) " + renaming("\(error)".replacing(copy, with: source)))
         }
         return name
     }

@@ -17,6 +17,10 @@ extension CrawlCommand {
         plan.include.words = scope.include
         plan.exclude.words = scope.exclude
         plan.blockLists.orEmpty = scope.blockList
+        plan.includeLists.orEmpty = scope.includeFrom
+        plan.excludeLists.orEmpty = scope.excludeFrom
+        plan.droppedParameters.words = scope.dropParam.flatMap { $0.split(separator: ",").map(String.init) }
+        plan.takesOneHop.isOn = scope.oneHop
         plan.skipsNofollow.isOn = scope.skipNofollow
         try session.apply(to: &plan, isQuiet: reporting.quiet)
         pages.apply(to: &plan)
@@ -41,7 +45,7 @@ extension CrawlCommand {
         plan.takeSeeds(of: list)
         // The crawl may resume from another directory.
         func absolute(_ path: String) -> String { URL(fileURLWithPath: path).path }
-        if storage.resume != nil { plan.blockLists = plan.blockLists?.map(absolute) }
+        if storage.resume != nil { plan.changeLists(absolute) }
         if let path = plan.files?.directory, RemoteFiles.store(for: path) == nil {
             plan.files?.directory = absolute(path)
         }

@@ -40,7 +40,7 @@ struct RequestEntry<Payload: Sendable>: Sendable {
     var isTextWanted = false
     /// Whether its priority was lowered, and its row still has the old one.
     var awaitsDemotion: Bool = false
-    let isExcluded: Bool
+    var isExcluded: Bool
 
     init(_ candidate: FrontierCandidate<Payload>, host: Int, origin: Int, _ tries: RequestTries) {
         held = candidate.subject

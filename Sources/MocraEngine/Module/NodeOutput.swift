@@ -123,9 +123,9 @@ public struct NodeOutput: Sendable {
     /// Faster than a request for each link, because a link to a known URL is dropped before it is parsed.
     public mutating func followLinks(of response: borrowing Response) {
         listLinks()
-        let all = response.scan.links
+        let all = response.writtenLinks
         guard response.allowsAllLinks else {
-            let allowed = response.followableLinks
+            let allowed = response.followable(among: Array(all))
             skip(all.count - allowed.count, for: .nofollow)
             return follow(contentsOf: allowed.lazy.map { Request($0.url) })
         }

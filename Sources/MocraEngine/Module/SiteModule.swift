@@ -74,7 +74,7 @@ public struct SiteModule: Module {
     public var workflow: Workflow {
         let page = SitePage(
             starts: starts, usesSitemaps: usesSitemaps, fields: fields, features: features,
-            relations: relations, bareDomains: bareDomains)
+            relations: relations, bareDomains: bareDomains, expandsSeeds: expandsSeeds)
         return features?.workflow(around: page)
             ?? Workflow {
                 page
@@ -82,6 +82,9 @@ public struct SiteModule: Module {
                 SiteSitemap()
             }
     }
+
+    /// Fields and changes are about the seed itself, which may well be a feed.
+    private var expandsSeeds: Bool { !usesSitemaps && fields.isEmpty && changes == nil }
 
     public func postProcess(_ context: ModuleContext, _ summary: RunSummary) async throws {
         await features?.close()
@@ -113,6 +116,8 @@ struct SitePage: Node, SitemapReadingNode {
     var features: SiteFeatures?
     var relations: [String] = []
     var bareDomains: BareDomains = BareDomains()
+    /// Whether the entries of a seed that is a sitemap or a feed count as its links.
+    var expandsSeeds: Bool = false
 
     func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] {
         try await features?.links?.recordSeeds(starts)
@@ -132,8 +137,33 @@ struct SitePage: Node, SitemapReadingNode {
         addItem(of: response, context, isIndexable: isIndexable, added, to: &output)
         // Assets come first, so that one which is also a link is not refused for its host or depth.
         try await features?.followReferences(of: response, &output)
+        if response.parent == nil, !usesSitemaps { followEntries(of: response, &output) }
         followLinks(of: response, &output)
         return output
+    }
+
+    /// Follows the entries of a seed that is a sitemap, a feed or OPML.
+    @inline(never)
+    private func followEntries(of response: borrowing Response, _ output: inout NodeOutput) {
+        guard SiteSitemap.isXMLList(response) else {
+            // A large or saved .gz file is not in memory.
+            if response.url.path.hasSuffix(".xml.gz"), response.withBody({ $0.byteCount == 0 }) {
+                output.warn(.sitemapSeed(response.url))
+            }
+            return
+        }
+        guard expandsSeeds else { return output.warn(.sitemapSeed(response.url)) }
+        guard !response.robots.nofollow else { return }
+        // Sitemaps have a larger size limit than pages.
+        let found =
+            response.isTruncated
+            ? NodeOutput.requests([SiteSitemap.refetch(response.url)])
+            : SiteSitemap.read(response, saving: features?.saving).output
+        for warning in found.warnings { output.warn(warning) }
+        for var request in found.listedRequests {
+            request.isStep = !SiteSitemap.isFile(request)
+            output.follow(request)
+        }
     }
 
     var readsSitemaps: Bool { usesSitemaps }
@@ -150,7 +180,7 @@ struct SitePage: Node, SitemapReadingNode {
         if SiteSitemap.mayBeSitemap(response) {
             // Sitemaps have a larger size limit than pages.
             if response.isTruncated { return .requests([SiteSitemap.refetch(response.url)]) }
-            let sitemap = SiteSitemap.read(response)
+            let sitemap = SiteSitemap.read(response, saving: features?.saving)
             if sitemap.listsAnything { return sitemap.output }
             for warning in sitemap.output.warnings { output.warn(warning) }
         }
@@ -243,4 +273,9 @@ struct SitePage: Node, SitemapReadingNode {
             .failed(failure.kind, message: failure.message), for: request.url, context)
         return .items([SiteItem(failure, of: request, context)])
     }
+}
+
+extension CompiledModule {
+    /// Whether it only follows links, with no requests of an author's making.
+    var isSiteCrawl: Bool { middleware == nil && nodes[0].type == ObjectIdentifier(SitePage.self) }
 }

@@ -2,8 +2,8 @@ import MocraFastPath
 
 /// Reads the robots.txt of a seed's host for the sitemaps that it names. Without any, tries /sitemap.xml.
 ///
-/// The file is fetched as an ordinary page, separately from the fetch for its rules. Sitemaps are thus found
-/// when robots.txt is ignored, and are stored and counted like other requests. The step emits no item.
+/// The request is stored like any other, but is fetched only if the frontier has not read the file, as when
+/// robots.txt is ignored. The step emits no item.
 struct SiteRobots: Node {
     static let key: NodeKey = "robots"
     /// Marks the request for an origin whose seed URL looks like a sitemap, so that none has to be guessed.
@@ -67,6 +67,13 @@ struct SiteSitemap: Node {
     private static let pagesKey = "sitemap_pages"
     /// Marks the request for /sitemap.xml, which nothing has named.
     fileprivate static let guessKey = "sitemap_guess"
+    /// The `meta` key for how many of the sitemaps below an index may go before pages.
+    static let shareKey: String = "sitemap_share"
+    /// Marks the request for an enclosure or an image.
+    private static let fileKey: String = "sitemap_file"
+
+    /// Set if the crawl saves files, which then include enclosures and images.
+    var saving: FileSaving?
 
     /// Never called: `request(_:level:pages:)` creates this step's requests.
     func generate(_ input: Never, _ context: GenerateContext) async throws -> [Request] {}
@@ -81,7 +88,7 @@ struct SiteSitemap: Node {
     }
 
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
-        let sitemap = Self.read(response)
+        let sitemap = Self.read(response, saving: saving)
         guard !sitemap.listsAnything, response.isHTML else { return sitemap.output }
         var output = response.meta[Self.guessKey] == nil ? sitemap.output : Self.missing(response.url)
         output.follow(contentsOf: Self.displacedPage(response))
@@ -134,6 +141,43 @@ struct SiteSitemap: Node {
         return [request]
     }
 
+    static func isFile(_ request: Request) -> Bool { request.meta[fileKey] != nil }
+
+    /// Whether the response is a sitemap, a feed or OPML, by its root element and whatever its media type.
+    static func isXMLList(_ response: borrowing Response) -> Bool {
+        let head = response.withBody { body in
+            unsafe body.withUnsafeBytes { unsafe Array($0.prefix(XMLList.headBytes)) }
+        }
+        if head.starts(with: [0x1F, 0x8B]) {
+            var limits = SitemapLimits()
+            limits.entriesMax = 1
+            var parser = SitemapParser(limits)
+            // Damage beyond the root element is for `read` to report.
+            try? parser.feed(head.span) { _ in }
+            let format = (try? parser.finish(isWhole: false) { _ in })?.format
+            return format != nil && format != .text && format != .unknown
+        }
+        // This spares the pages of a long list of seeds the scan.
+        if head.span.hasPrefix(ignoringCase: "<!doctype html", at: head.span.skippingWhitespace(from: 0)) {
+            return false
+        }
+        return XMLList.root(of: head).map { $0.format != .unknown } ?? false
+    }
+
+    /// The requests for an entry's files that the crawl may save. Like assets, they may be on any host.
+    private static func files(of entry: SitemapEntry, in sitemap: WebURL, _ saving: FileSaving) -> [Request] {
+        entry.files.compactMap { file in
+            guard let url = try? WebURL(file.location, base: sitemap),
+                saving.mayTake(url, declaredAs: file.type)
+            else { return nil }
+            var request = Request(url)
+            request.node = SiteAsset.key
+            request.isStep = false
+            request.meta[fileKey] = "true"
+            return request
+        }
+    }
+
     fileprivate static func isNamedLikeSitemap(_ url: WebURL) -> Bool {
         let target = url.requestTarget.lowercased()
         return target.contains("sitemap")
@@ -153,24 +197,28 @@ struct SiteSitemap: Node {
         guard response.parent == nil else { return false }
         guard response.isHTML else { return true }
         return head.starts(with: [0x1F, 0x8B]) || bytes.contains(ignoringCase: "<rss")
-            || bytes.contains(ignoringCase: "<feed")
+            || bytes.contains(ignoringCase: "<feed") || bytes.contains(ignoringCase: "<opml")
             || bytes.hasPrefix(ignoringCase: "http", at: bytes.skippingWhitespace(from: 0))
     }
 
     /// Returns one item for the sitemap, and requests for its entries. If parsing fails, the item has the
     /// error, and the entries before it are still followed.
-    static func read(_ response: borrowing Response) -> (output: NodeOutput, listsAnything: Bool) {
+    static func read(_ response: borrowing Response, saving: FileSaving? = nil) -> (
+        output: NodeOutput, listsAnything: Bool
+    ) {
         let limits = SitemapLimits()
         let level = response.meta[levelKey].flatMap { Int($0) } ?? 0
         let pages = response.meta[pagesKey].map { NodeKey($0) } ?? SitePage.key
         var parser = SitemapParser(limits)
         var requests: [Request] = []
+        var files: [Request] = []
         var tooDeep = 0
         var output = NodeOutput()
-        let url = response.url
+        let (url, base) = (response.url, response.request.sentURL)
         let now = response.fetchedAt
         let take = { (entry: SitemapEntry) in
-            guard let target = entry.url(in: url) else { return }
+            if let saving { files += Self.files(of: entry, in: base, saving) }
+            guard let target = entry.url(in: base) else { return }
             switch entry.kind {
             case .page:
                 var request = Request(target)
@@ -178,7 +226,9 @@ struct SiteSitemap: Node {
                 request.isStep = false
                 request.priority = SitemapPriority.request(entry, now: now)
                 requests.append(request)
-                if let time = entry.lastModified { output.announcements.append((target, time)) }
+                if let time = entry.lastModified {
+                    output.announcements.append((target.foldingSpelling, time))
+                }
             case .sitemap where level < limits.indexDepthMax:
                 requests.append(Self.request(target, level: level + 1, pages: pages))
             case .sitemap:
@@ -208,7 +258,8 @@ struct SiteSitemap: Node {
                 message: error.description, isRetryable: false)
         }
         output.emit(SiteItem(response, title: nil, links: requests.count, failure: failure))
-        output.follow(contentsOf: requests)
+        // Files come first, so that one which is also an entry is not refused for its host.
+        output.follow(contentsOf: files + requests)
         output.skip(tooDeep, for: .depth)
         if [parser.isLimited, response.isTruncated, tooDeep > 0].contains(true) {
             output.warn(.sitemapLimit(url, limits))
@@ -216,6 +267,16 @@ struct SiteSitemap: Node {
         {
             output.warn(.sitemapUnreadable(url, reason: reason))
         }
-        return (output, !requests.isEmpty || failure.map { $0.kind != .tooLarge } ?? false)
+        return (output, output.hasRequests || failure.map { $0.kind != .tooLarge } ?? false)
+    }
+}
+
+extension CrawlWarning {
+    static func sitemapSeed(_ url: WebURL, isSpider: Bool = false) -> CrawlWarning {
+        CrawlWarning(
+            code: "sitemap_seed", example: url.href,
+            cause: "a seed is a sitemap or a feed, and its entries were not followed",
+            remedy: isSpider
+                ? "to crawl them, yield requests for them" : "to crawl them, add --sitemap")
     }
 }

@@ -6,6 +6,8 @@ extension RunPlan {
             ListStage(context),
             HTTPFallbackStage(),
             CookieStage(context),
+            Spellings(context),
+            OneHopStage(context),
             MiddlewareStage(context),
             try SigningStage(context),
             usage,
@@ -20,8 +22,9 @@ extension RunPlan {
             try RunRendering(context, usage),
             Traps(context),
             PageValueStage(context),
-            BlockWatch(context),
+            ListWatch(context),
             UsageOutput(usage),
+            SitemapOrder(context),
             FileStage(context, usage),
             LostDirectories(context, options),
             OutputHoldStage(context),
@@ -35,9 +38,4 @@ extension RunPlan {
         ]
         return all.compactMap(\.self)
     }
-}
-
-extension CompiledModule {
-    /// Whether it only follows links, with no requests of an author's making.
-    var isSiteCrawl: Bool { middleware == nil && nodes[0].type == ObjectIdentifier(SitePage.self) }
 }

@@ -7,8 +7,8 @@ extension RobotsRules {
         var seen: Set<String> = []
         return sitemaps.compactMap { text in
             // Invalid lines are common in robots.txt, so they are skipped without a warning.
-            guard let sitemap = try? WebURL(text, base: url).withoutCredentials.canonicalized(),
-                seen.insert(sitemap.href).inserted
+            guard let sitemap = try? WebURL(text, base: url).withoutCredentials.canonicalized(.fragment),
+                seen.insert(sitemap.canonicalized().href).inserted
             else { return nil }
             return sitemap
         }

@@ -6,22 +6,32 @@ package import MocraFastPath
 package struct SitemapEntry: Sendable, Equatable {
     package enum Kind: Sendable, Equatable {
         case page
-        /// A sitemap that an index lists.
+        /// A sitemap that an index lists, or a feed in OPML.
         case sitemap
+    }
+
+    /// A feed's enclosure, or a sitemap's image.
+    package struct File: Sendable, Equatable {
+        package var location: String
+        /// The media type that is declared for it, or `image/*`. Empty if it is unknown.
+        package var type: String
     }
 
     package var kind: Kind
     /// As written, without white space around it.
-    var location: String
+    package var location: String
     /// The last modification time; nil if it is missing or invalid.
     package var lastModified: WallClockInstant?
     /// 0…1; nil if it is missing or invalid.
     var priority: Double?
+    package var files: [File] = []
 
-    /// The location, resolved against the sitemap's URL. Nil unless it is an http or https URL.
+    /// The location, resolved against the sitemap's URL. Nil unless it is an http or https URL, as for an
+    /// entry that has only files.
     package func url(in sitemap: WebURL) -> WebURL? {
         // The caller only counts invalid locations, so the error is dropped.
-        try? WebURL(location, base: sitemap).withoutCredentials.canonicalized()
+        location.isEmpty
+            ? nil : try? WebURL(location, base: sitemap).withoutCredentials.canonicalized(.fragment)
     }
 }
 
@@ -49,6 +59,7 @@ package enum SitemapFormat: String, Sendable, Equatable {
     case sitemap
     case rss
     case atom
+    case opml
     /// One URL a line.
     case text
     /// XML or HTML that lists nothing.

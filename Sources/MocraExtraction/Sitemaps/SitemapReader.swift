@@ -1,4 +1,4 @@
-// Maps the elements of sitemaps, RSS and Atom to entries. `SitemapScanner` tokenises the XML, and
+// Maps the elements of sitemaps, RSS, Atom and OPML to entries. `SitemapScanner` tokenises the XML, and
 // `SitemapParser` decompresses and decodes it.
 
 /// Turns the tags of one XML file into entries.
@@ -6,7 +6,7 @@
 /// Namespace URIs are ignored, because sites often get them wrong. An element is recognized by its name and
 /// its position in the entry. It must have the entry's prefix or none, so `image:loc` is not `loc`.
 struct SitemapReader: Sendable {
-    private enum Field: Sendable { case location, reserve, date, priority }
+    private enum Field: Sendable { case location, reserve, date, priority, image }
 
     /// What is known of the entry being read.
     private struct Open: Sendable {
@@ -21,15 +21,20 @@ struct SitemapReader: Sendable {
         var own: [UInt8] = []
         var date: [UInt8] = []
         var priority: [UInt8] = []
+        var files: [(location: [UInt8], type: [UInt8])] = []
         var field: Field?
         /// The depth of the element that holds the field.
         var fieldDepth = 0
     }
 
     private static let smallBytesMax = 128
+    /// The limit of the image extension to the sitemap protocol.
+    private static let filesMax: Int = 1_000
 
     private let limits: SitemapLimits
     private(set) var format: SitemapFormat?
+    /// The name of the first element.
+    private(set) var root: String?
     private(set) var skipped = 0
     private var depth = 0
     private var entry: Open?
@@ -63,9 +68,14 @@ struct SitemapReader: Sendable {
         _ found: (SitemapEntry) -> Void
     ) {
         let text = String(decoding: name, as: UTF8.self)
-        if format == nil { format = Self.format(ofRoot: text) }
+        if format == nil {
+            format = Self.format(ofRoot: text)
+            root = text
+        }
         depth += 1
-        if let kind = kind(ofEntry: text), entry == nil || prefix == entry?.prefix {
+        if format == .opml {
+            if text == "outline" { outline(attributes, found) }
+        } else if let kind = kind(ofEntry: text), entry == nil || prefix == entry?.prefix {
             // Entries do not nest, so an entry that is still open lacks its end tag.
             close(found)
             entry = Open(kind: kind, name: name, prefix: prefix, depth: depth)
@@ -74,6 +84,17 @@ struct SitemapReader: Sendable {
             begin(text, prefix, attributes, in: &open)
             entry = open
         }
+    }
+
+    /// An outline without a URL is a folder.
+    private mutating func outline(_ attributes: SitemapScanner.Attributes, _ found: (SitemapEntry) -> Void) {
+        let locations = [attributes.xmlURL, attributes.htmlURL, attributes.url].map { Self.trimmed($0 ?? []) }
+        guard let index = locations.firstIndex(where: { !$0.isEmpty }) else { return }
+        guard locations[index].utf8.count <= limits.locationBytesMax else {
+            skipped += 1
+            return
+        }
+        found(SitemapEntry(kind: index == 0 ? .sitemap : .page, location: locations[index]))
     }
 
     private mutating func begin(
@@ -88,6 +109,13 @@ struct SitemapReader: Sendable {
             if rel.span.equals(ignoringCase: "alternate"), open.location.isEmpty, let href = attributes.href {
                 keep(href, in: &open.location)
             }
+            if rel.span.equals(ignoringCase: "enclosure") {
+                Self.add(attributes.href, attributes.type, to: &open)
+            }
+        case (.rss, "enclosure"): Self.add(attributes.url, attributes.type, to: &open)
+        case (.sitemap, "loc") where prefix.elementsEqual("image".utf8) && !isOwn:
+            if open.files.count < Self.filesMax { field = .image }
+            Self.add([], Array("image/*".utf8), to: &open)
         case (.atom, "updated") where isOwn && isDirect:
             open.date = []
             field = .date
@@ -109,6 +137,11 @@ struct SitemapReader: Sendable {
         open.fieldDepth = depth
     }
 
+    private static func add(_ location: [UInt8]?, _ type: [UInt8]?, to open: inout Open) {
+        guard let location, open.files.count < filesMax else { return }
+        open.files.append((location, Array((type ?? []).prefix(smallBytesMax))))
+    }
+
     private mutating func closed(_ prefix: [UInt8], _ name: [UInt8], _ found: (SitemapEntry) -> Void) {
         if let open = entry {
             if open.name == name, open.prefix == prefix {
@@ -127,6 +160,7 @@ struct SitemapReader: Sendable {
         case "urlset", "sitemapindex", "url", "sitemap": .sitemap
         case "rss", "rdf", "channel": .rss
         case "feed": .atom
+        case "opml": .opml
         default: .unknown
         }
     }
@@ -149,6 +183,7 @@ struct SitemapReader: Sendable {
         case .reserve: keep(bytes, in: &open.reserve)
         case .date: Self.keepSmall(bytes, in: &open.date)
         case .priority: Self.keepSmall(bytes, in: &open.priority)
+        case .image: keep(bytes, in: &open.files[open.files.count - 1].location)
         case nil:
             if depth == open.depth, format == .sitemap { keep(bytes, in: &open.own) }
         }
@@ -171,8 +206,14 @@ struct SitemapReader: Sendable {
         guard let open = entry else { return }
         entry = nil
         let written = [open.location, open.reserve, open.own].lazy.map { Self.trimmed($0) }
-        guard let location = written.first(where: { !$0.isEmpty }),
-            location.utf8.count <= limits.locationBytesMax
+        let bytesMax = limits.locationBytesMax
+        let files = open.files.map {
+            SitemapEntry.File(location: Self.trimmed($0.location), type: Self.trimmed($0.type))
+        }
+        .filter { (1...bytesMax).contains($0.location.utf8.count) }
+        let location = written.first { !$0.isEmpty } ?? ""
+        // A podcast's episode may have no page.
+        guard location.utf8.count <= bytesMax, !location.isEmpty || format != .sitemap && !files.isEmpty
         else {
             skipped += 1
             return
@@ -182,7 +223,7 @@ struct SitemapReader: Sendable {
             SitemapEntry(
                 kind: open.kind, location: location,
                 lastModified: CalendarDate.parse(Self.trimmed(open.date)),
-                priority: weight.flatMap { (0...1).contains($0) ? $0 : nil }))
+                priority: weight.flatMap { (0...1).contains($0) ? $0 : nil }, files: files))
     }
 
     private static func trimmed(_ bytes: [UInt8]) -> String {

@@ -22,6 +22,10 @@ struct SitemapScanner: Sendable {
         var href: [UInt8]?
         var rel: [UInt8]?
         var isPermaLink: [UInt8]?
+        var url: [UInt8]?
+        var type: [UInt8]?
+        var xmlURL: [UInt8]?
+        var htmlURL: [UInt8]?
     }
 
     private enum State: Sendable {
@@ -236,6 +240,10 @@ struct SitemapScanner: Sendable {
         case "href": attributes.href = value
         case "rel": attributes.rel = value
         case "ispermalink": attributes.isPermaLink = value
+        case "url": attributes.url = value
+        case "type": attributes.type = value
+        case "xmlurl": attributes.xmlURL = value
+        case "htmlurl": attributes.htmlURL = value
         default: break
         }
     }

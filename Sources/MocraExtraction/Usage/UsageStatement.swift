@@ -8,6 +8,8 @@ package struct UsageStatement: Sendable, Equatable {
         case contentSignal = "Content-Signal"
         /// The W3C's TDM Reservation Protocol.
         case tdmReservation = "tdm-reservation"
+        /// `noai` or `noimageai` among the robots directives of a header or a `meta` element.
+        case robotsDirective = "robots"
     }
 
     package enum Source: String, Sendable {
@@ -46,6 +48,7 @@ package struct UsageStatement: Sendable, Equatable {
         switch signal {
         case .contentUsage: reading = Self.contentUsage(value)
         case .contentSignal: reading = Self.contentSignal(value)
+        case .robotsDirective: reading = ([.aiTrain], [], false)
         case .tdmReservation:
             let mining = UsagePurpose.allCases.filter(\.isMining)
             reading = (value == "1" ? mining : [], value == "0" ? mining : [], value != "0" && value != "1")
@@ -65,7 +68,8 @@ package struct UsageStatement: Sendable, Equatable {
             case .html: "the meta element"
             case .document: "the document's metadata"
             }
-        return "\(place) \"\(signal.rawValue): \(path.isEmpty ? "" : path + " ")\(value)\""
+        let name = signal == .robotsDirective && source == .header ? "X-Robots-Tag" : signal.rawValue
+        return "\(place) \"\(name): \(path.isEmpty ? "" : path + " ")\(value)\""
     }
 
     /// The approximate size in memory.

@@ -42,6 +42,7 @@ struct JSONSeedParser: SeedRows {
     var sampleHasURLs: Bool { layout.hasURLs }
     var endedInQuotes: Bool { false }
     var problems: [String] { invalidRows.messages }
+    var problemCount: Int { invalidRows.count }
 
     var warnings: [String] {
         let long = longMember.map {

@@ -12,10 +12,10 @@ struct LineDecoder {
     /// Decoded text after the last line ending.
     private var partialLine: [UInt8] = []
 
-    /// The first bytes of a list, which tell whether it is JSON. Nil for other files.
+    /// The first bytes of a list, which tell whether it is JSON or XML. Nil for other files.
     private var head: [UInt8]?
 
-    /// - Parameter mayBeJSON: Whether the long lines of a JSON file are returned in parts.
+    /// - Parameter mayBeJSON: Whether the long lines of a JSON or XML file are returned in parts.
     init(name: String, mayBeJSON: Bool = false) {
         self.name = name
         head = mayBeJSON ? [] : nil
@@ -42,7 +42,9 @@ struct LineDecoder {
         if isLast || lineEnd != nil || endsPartialLine { swap(&text, &partialLine) }
         text += decoded[..<end]
         partialLine += decoded[end...]
-        if partialLine.count > 1 << 16, let head, JSONEntries.isJSON(head, name: "") {
+        if partialLine.count > 1 << 16, let head,
+            JSONEntries.isJSON(head, name: "") || XMLList.root(of: head) != nil
+        {
             text += exchange(&partialLine, with: [])
         }
         guard partialLine.count <= Self.lineBytesMax else {

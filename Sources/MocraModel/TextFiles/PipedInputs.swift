@@ -46,6 +46,7 @@ package final class PipedInputs: @unchecked Sendable {
             if checkAt != nil, parser().sampleHasURLs { break }
             checkAt = LoopInstant.now().advanced(byMs: Self.waitMs)
         }
+        try SeedFormat.check(sample, path: text.path)
         source = (text, parser())
     }
 

@@ -6,6 +6,8 @@ struct SeedLayout {
     let delimiter: UInt8?
     private(set) var column = 0
     private(set) var rankColumn: Int?
+    /// Whether the column has host names with their labels reversed, as Common Crawl's rankings do.
+    private(set) var isReversed: Bool = false
     /// Line number of the header row; 0 without one.
     private(set) var headerLine = 0
     private(set) var header: [String] = []
@@ -32,6 +34,8 @@ struct SeedLayout {
             $0.isEvidentTable || firstLine.utf8.elementsEqual("sep=".utf8 + [$0.delimiter ?? 0])
         }
         if let best = tables.max(by: { $0.score < $1.score }) { return best }
+        // An export without rows still has its header.
+        if let empty = candidates.first(where: { $0.header.count > 1 && !$0.hasURLs }) { return empty }
         // Commas and semicolons are legal in URLs, so only the file name can decide what remains.
         guard plain.header.isEmpty, var best = candidates.max(by: { $0.score < $1.score }),
             best.splitRows * 2 > best.data.count
@@ -56,6 +60,14 @@ struct SeedLayout {
     private init(_ lines: LineCursor, delimiter: UInt8?) {
         self.delimiter = delimiter
         let rows = Array(DelimitedRows(lines: lines, delimiter: delimiter).prefix(Self.sampleRows))
+        if let first = rows.first, let index = first.cells.firstIndex(where: Self.namesReversedHosts) {
+            data = Array(rows.dropFirst())
+            (headerLine, header) = (first.line.number, first.cells)
+            column = index
+            isReversed = true
+            rankColumn = header.firstIndex(where: RankReader.isRankName)
+            return
+        }
         data = rows.filter { $0.cells.contains(where: SeedList.looksLikeURL) }
         var counts: [Int: Int] = [:]
         for row in data {
@@ -85,6 +97,15 @@ struct SeedLayout {
         {
             rankColumn = 0
         }
+    }
+
+    private static func namesReversedHosts(_ cell: String) -> Bool {
+        cell.drop { $0 == "#" }.lowercased() == "host_rev"
+    }
+
+    /// A cell of the URL column in its usual form.
+    func url(in cell: String) -> String {
+        isReversed ? cell.split(separator: ".").reversed().joined(separator: ".") : cell
     }
 
     enum NameMatch: Comparable {

@@ -23,6 +23,7 @@ struct SeedParser: SeedRows {
     var sampleHasURLs: Bool { layout.hasURLs }
     var endedInQuotes: Bool { rows.endedInQuotes }
     var problems: [String] { invalidRows.messages }
+    var problemCount: Int { invalidRows.count }
 
     var warnings: [String] {
         var warnings = firstWarnings
@@ -57,7 +58,7 @@ struct SeedParser: SeedRows {
         if row.line.hasGuessedEncoding { guessedLine = guessedLine ?? row.line.number }
         let isTable = max(row.cells.count, layout.header.count) > 1
         return ListInput(
-            column < row.cells.count ? row.cells[column] : "", line: row.line.number,
+            column < row.cells.count ? layout.url(in: row.cells[column]) : "", line: row.line.number,
             columns: isTable ? otherCells(of: row, except: column) : nil)
     }
 
@@ -79,7 +80,7 @@ struct SeedParser: SeedRows {
     private mutating func parseSimpleRow() -> Seed? {
         guard rows.lines.number > layout.headerLine, let (cell, rank, end) = simpleCell(),
             layout.column >= layout.header.count || cell != layout.header[layout.column],
-            var seed = try? Seed(cell)
+            var seed = try? Seed(layout.url(in: cell))
         else { return nil }
         seed.rank = rank
         rows.lines.advance(past: end)
@@ -145,7 +146,9 @@ struct SeedParser: SeedRows {
     private mutating func seed(in row: DelimitedRows.Row) -> Seed? {
         if row.line.isBlankOrComment, !row.cells.contains(where: SeedList.looksLikeURL) { return nil }
         guard let column = urlColumn(of: row) else { return nil }
-        let (cell, number) = (column < row.cells.count ? row.cells[column] : "", row.line.number)
+        let (cell, number) = (
+            column < row.cells.count ? layout.url(in: row.cells[column]) : "", row.line.number
+        )
         do throws(SeedList.InvalidURL) {
             let url = try SeedList.url(inCell: cell)
             if row.line.hasGuessedEncoding, !cell.allSatisfy(\.isASCII) {

@@ -3,9 +3,13 @@ package struct SeedReader {
     /// How far ahead a quoted cell may end.
     static let lookaheadBytes = 1 << 20
 
+    /// A file that starts with more invalid rows is not a list of URLs.
+    private static let firstProblemsMax: Int = 10_000
+
     private let text: TextReader
     private let lookaheadBytes: Int
     private var parser: any SeedRows
+    private var hasRows: Bool = false
 
     package init(_ text: TextReader) throws(TextFileError) {
         try self.init(text, lookaheadBytes: Self.lookaheadBytes)
@@ -14,6 +18,7 @@ package struct SeedReader {
     init(_ text: TextReader, lookaheadBytes: Int) throws(TextFileError) {
         (self.text, self.lookaheadBytes) = (text, lookaheadBytes)
         let start = try text.read(countMin: 4 * lookaheadBytes)
+        try SeedFormat.check(start, path: text.path)
         parser = SeedFormat.parser(for: start, name: text.textName, isLast: text.isAtEnd)
     }
 
@@ -34,8 +39,21 @@ package struct SeedReader {
                 let more = try text.read(countMin: 2 * lookaheadBytes)
                 parser.append(more, isLast: text.isAtEnd)
             }
-            guard parser.remainingCount > 0 else { return nil }
-            if let row = parse(&parser) { return row }
+            guard parser.remainingCount > 0 else {
+                // A stretch of XML may have no entry.
+                if text.isAtEnd { return nil }
+                continue
+            }
+            if let row = parse(&parser) {
+                hasRows = true
+                return row
+            }
+            guard hasRows || parser.problemCount < Self.firstProblemsMax else {
+                throw TextFileError(
+                    path: text.path,
+                    reason: "its first \(HumanText.count(Self.firstProblemsMax, "row")) have no valid URL;"
+                        + " \(parser.problems[0])")
+            }
         }
     }
 }

@@ -8,6 +8,7 @@ protocol SeedRows {
     var endedInQuotes: Bool { get }
     /// Invalid rows, as `line 3: …`.
     var problems: [String] { get }
+    var problemCount: Int { get }
     /// Guesses about the encoding or layout.
     var warnings: [String] { get }
 
@@ -22,8 +23,19 @@ protocol SeedRows {
 enum SeedFormat {
     /// - Parameter text: The start of the list, which decides its format and layout.
     static func parser(for text: [UInt8], name: String, isLast: Bool) -> any SeedRows {
+        if XMLList.root(of: text) != nil { return XMLSeedParser(text, isLast: isLast) }
         guard JSONEntries.isJSON(text, name: name) else { return SeedParser(text, name: name) }
         return JSONSeedParser(text, isLast: isLast)
+    }
+
+    /// Refuses markup that is no list of URLs, whose namespaces and attributes would pass for some.
+    static func check(_ text: [UInt8], path: String) throws(TextFileError) {
+        guard let root = XMLList.root(of: text), root.format == .unknown else { return }
+        throw TextFileError(
+            path: path,
+            reason:
+                "its root element is <\(HumanText.printable(root.name))>; of XML, only a sitemap, an RSS or"
+                + " Atom feed and OPML are lists")
     }
 }
 
@@ -32,7 +44,7 @@ struct RowProblems {
     static let messagesMax: Int = 20
 
     private var first: [String] = []
-    private var count: Int = 0
+    private(set) var count: Int = 0
 
     var messages: [String] {
         let more = count - Self.messagesMax

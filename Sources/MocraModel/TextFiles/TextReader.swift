@@ -30,6 +30,8 @@ package final class TextReader {
         decoder = LineDecoder(name: file.name, mayBeJSON: true)
     }
 
+    var path: String { file.name }
+
     package var isCompressed: Bool { decompressor != nil }
 
     /// The name whose extension tells the text's format: `top.csv` for `top.csv.gz`. Read some text first.

@@ -53,6 +53,8 @@ struct ClusterControl: RunDispatcher {
 
     func requireAccountSupport() throws(APIError) { try require(CommandVersion.accounts, for: "accounts") }
 
+    func supports(_ version: UInt8) -> Bool { client.replica.read(\.commandVersion) >= version }
+
     /// - Parameter feature: A noun in the plural.
     func require(_ version: UInt8, for feature: String) throws(APIError) {
         guard client.replica.read(\.commandVersion) < version else { return }

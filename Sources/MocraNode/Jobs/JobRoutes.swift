@@ -129,7 +129,8 @@ struct JobRoutes: RouteGroup {
         if caller.accounts.isBound {
             configuration.jobs.prefixes.removeAll { !$0.prefix { $0 != "?" }.contains("{account}") }
         }
-        let place = NodeJob.place(of: record, manager.setup, configuration, manager.files)
+        var place = NodeJob.place(of: record, manager.setup, configuration, manager.files)
+        place.hasOlderMembers = cluster?.control.supports(CommandVersion.urlControls) == false
         do {
             return try compiler.accept(file, over: record.job, in: place)
         } catch let refusal as JobRefusal {

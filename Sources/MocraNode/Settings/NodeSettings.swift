@@ -124,6 +124,7 @@ final class NodeSettings: Sendable {
         "download_config.verify_tls", "crawler.idle_stop_secs", "crawler.node_id",
         "crawler.task_concurrency", "frontier.exclude", "frontier.include", "frontier.canonicalize",
         "download_config.dns_servers", "download_config.resolve", "frontier.block_lists",
+        "frontier.include_lists", "frontier.exclude_lists", "frontier.drop_parameters", "frontier.one_hop",
     ]
 
     /// Whether an entry may override a key.

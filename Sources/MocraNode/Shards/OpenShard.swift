@@ -172,6 +172,7 @@ actor OpenShard {
             onlyDelivers: part.closes, separatesWork: run.commandVersion != nil,
             seenLayout: CommandVersion.seenLayout(at: run.commandVersion ?? 0),
             keepsRoutes: run.commandVersion ?? 0 >= CommandVersion.routes,
+            hasCurrentRows: run.commandVersion ?? 0 >= CommandVersion.urlControls,
             sendsVotes: run.commandVersion ?? 0 >= CommandVersion.votes, linkBase: store.linkBase)
         let lost = writers.interruptions(of: run.id).last(where: \.writer.hasItemFiles)
         let session = PartSession(

@@ -48,7 +48,7 @@ class Site:
             links = '<a href="/deep">deep</a>' * (request.path == "/one")
             text = PROSE if "copy" in request.path else f"<p>{request.url}</p>{PROSE}"
             return files.get(request.path) or Reply(f"<nav>{links}</nav><main>{text}</main>")
-        paths = ["/one", "/copy1", "/private", "/a.bin", "/missing", self.other + "/"]
+        paths = ["/one", "/copy1", "/private", "/a.bin", "/missing", "/two?sort=1", self.other + "/"]
         links = "".join(f'<a href="{path}">link</a>' for path in paths) + '<a rel=nofollow href="/no">no</a>'
         head = '<title>home</title><link rel="alternate" hreflang="de" href="/de">'
         headers = {"Set-Cookie": "visit=1", "Content-Usage": "train-ai=n"}
@@ -81,6 +81,8 @@ def samples(lab, site):
         "save-max-size": [*save, "--save-max-size", "2kB"],
         "cookie-file": ["--cookie-file", file("cookies.txt", "127.0.9.1\tFALSE\t/\tFALSE\t0\ta\tb\n")],
         "block-list": ["--block-list", file("blocked.txt", "127.0.9.2\n"), "--allow-host", "127.0.9.2"],
+        "include-from": ["--include-from", file("patterns.txt", "/one\n")],
+        "exclude-from": ["--exclude-from", "patterns.txt"],
         "retry-failed": ["--retry-failed", "--resume", "state"],
     }
     values = {
@@ -90,7 +92,7 @@ def samples(lab, site):
         **{"header": "X-Test: 1", "cookie": "a=b", "render": "never", "purpose": "ai-train"},
         **{"user-agent": "sample/1.0", "max-bandwidth": "10MB", "set": "frontier.max_pages_per_host=1"},
         **{"spider-arg": "a=b", "spider-setting": "A=b", "spider-workers": "2", "spider-resume": "stop"},
-        **{"metrics": "0", "cache-ttl": "1h"},
+        **{"metrics": "0", "cache-ttl": "1h", "drop-param": "sort", "accept-status": "403"},
     }
     return table | {name: [f"--{name}", value] for name, value in values.items()}
 

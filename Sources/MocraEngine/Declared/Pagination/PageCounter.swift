@@ -45,7 +45,7 @@ struct PageCounter: Sendable {
 extension Response {
     /// The target of the `Link` header, or else of the first element, with this relation type.
     func linkedURL(relation: String) -> WebURL? {
-        if let url = headerLink(relation) { return url }
+        if let url = writtenHeaderLink(relation) { return url }
         guard isMarkup else { return nil }
         let element = document.css("link[rel][href], a[rel][href]").first { node in
             (node["rel"] ?? "").lowercased().split(whereSeparator: \.isWhitespace).contains(relation[...])

@@ -23,7 +23,7 @@ package struct CachedResponse: Sendable, Equatable {
     /// It includes cookies, keys and tokens, because each signed-in user may see different pages.
     static func key(_ request: FetchRequest) -> [UInt8] {
         var writer = RowWriter(capacity: 24)
-        let url = request.url.fingerprint
+        let url = request.url.foldingSpelling.fingerprint
         writer.sortable(url.high)
         writer.sortable(url.low)
         let who = request.headers.filter { Redirects.isBoundToOrigin($0.name) }
@@ -105,5 +105,14 @@ package struct CachedResponse: Sendable, Equatable {
         }
         writer.blob(body)
         return writer.bytes
+    }
+}
+
+extension CachedResponse {
+    func redirects(to url: WebURL) -> Bool {
+        guard Redirects.statuses.contains(status), let location = CacheRules.value("location", headers) else {
+            return false
+        }
+        return Redirects.target(of: location, from: url) == url
     }
 }

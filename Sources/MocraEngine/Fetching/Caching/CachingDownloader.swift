@@ -83,7 +83,9 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
             let bytes = Array(field.value.utf8)
             known.headers[index] = HeaderField(field.name, "\(ContentHash(of: bytes.span))")
         }
-        let kept = await cache.answer(to: known)
+        var kept = await cache.answer(to: known)
+        // All spellings of a URL share an entry, which may be the redirect from another spelling to this one.
+        if kept?.redirects(to: request.url) == true { kept = nil }
         let requestedAt = WallClockInstant.now()
         let asksAnyway = CacheRules.Control(request.headers).isAlwaysAskedAbout
         let ttl = ttl(for: request, use)

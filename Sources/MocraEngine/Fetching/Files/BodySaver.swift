@@ -5,6 +5,7 @@ import Synchronization
 ///
 /// A file has its own size limit, and no total timeout while its run has time. The idle timeout and the
 /// minimum rate still apply.
+/// A broken one continues within the same fetch if it can, so its response looks like an unbroken one.
 /// Any other body is collected within the usual limits.
 final class BodySaver: Sendable {
     /// Whether a response with these headers and first bytes may go to a file before any stage has seen it.
@@ -19,6 +20,8 @@ final class BodySaver: Sendable {
     private let timeoutMs: Int
     private let bodyBytesMax: Int
     private let fileBytesMax: Int?
+    /// The host's delay, which also precedes a request for the rest of a file.
+    private let delayMs: Int
     /// Whether the run has reached its time limit.
     private let isOvertime: @Sendable () -> Bool
     /// Ends the run. The fetch then fails as cancelled, which leaves its page queued.
@@ -37,12 +40,13 @@ final class BodySaver: Sendable {
 
     init(
         _ saving: FileSaving, keepsBodies: Bool, _ limits: FetchConfiguration, fileBytesMax: Int?,
-        mayStream: Rule?, patience: UploadPatience?, isOvertime: @escaping @Sendable () -> Bool,
+        mayStream: Rule?, patience: UploadPatience?, delayMs: Int, isOvertime: @escaping @Sendable () -> Bool,
         fail: @escaping @Sendable (SinkError) -> Void
     ) {
         self.fileBytesMax = fileBytesMax
         self.mayStream = mayStream
         self.patience = patience
+        self.delayMs = delayMs
         self.isOvertime = isOvertime
         self.saving = saving
         self.keepsBodies = keepsBodies
@@ -106,14 +110,17 @@ final class BodySaver: Sendable {
         let header = { (name: String) in headers.first { $0.name.lowercased() == name }?.value }
         if mayStream?(headers, answer.body) != false,
             let writer = saving.writer(
-                for: request.url, status: stream.status, head: answer.body, header: header)
+                for: request.url.foldingSpelling, status: stream.status, head: answer.body, header: header)
         {
             progress.isFile.store(true, ordering: .relaxed)
             let keptBytes = keepsBodies || type?.isText != false ? limit : 0
             // The length of a compressed body is not that of the file.
             if header("content-encoding") == nil { try checkSize(length ?? 0) }
             let timeoutAt = startedAt.advanced(byMs: request.timeoutMs ?? timeoutMs)
-            try await save(&stream, with: writer, keeping: keptBytes, timeoutAt: timeoutAt, in: &answer)
+            let ranges = RangeContinuation(unlimited, status: answer.status, headers: headers)
+            try await save(
+                &stream, ranges, on: loop, with: writer, keeping: keptBytes, timeoutAt: timeoutAt, in: &answer
+            )
         } else {
             let mediaLimit = type?.isText == false ? request.mediaBytesMax : nil
             if let mediaLimit { limit = length ?? 0 > mediaLimit ? 0 : mediaLimit }
@@ -141,9 +148,10 @@ final class BodySaver: Sendable {
     }
 
     private func save(
-        _ stream: inout FetchStream, with writer: FileWriter, keeping keptBytes: Int, timeoutAt: LoopInstant,
-        in answer: inout OwnedAnswer
+        _ stream: inout FetchStream, _ ranges: RangeContinuation?, on loop: RingLoop, with writer: FileWriter,
+        keeping keptBytes: Int, timeoutAt: LoopInstant, in answer: inout OwnedAnswer
     ) async throws(FetchError) {
+        var ranges = ranges
         var head: [UInt8]? = answer.body
         var written = 0
         answer.body = []
@@ -151,7 +159,15 @@ final class BodySaver: Sendable {
             var buffer = head.take() ?? []
             var isOpen = true
             while isOpen, buffer.count < Self.writeBytes {
-                isOpen = try await Self.read(&stream, into: &buffer)
+                do throws(FetchError) {
+                    isOpen = try await Self.read(&stream, into: &buffer)
+                    if !isOpen {
+                        try Self.checkEnd(of: stream, at: written + buffer.count, total: ranges?.total)
+                    }
+                } catch {
+                    stream = try await reopen(&ranges, at: written + buffer.count, after: error, on: loop)
+                    isOpen = true
+                }
                 try checkSize(written + buffer.count)
                 // Once the run's time is over, the total timeout applies again. Failing as cancelled leaves
                 // the page queued.
@@ -162,12 +178,6 @@ final class BodySaver: Sendable {
                 }
             }
             written += buffer.count
-            guard isOpen || !stream.isTruncated() else {
-                throw FetchError(
-                    kind: .reset, code: "TRUNCATED",
-                    message: "the server did not confirm the end of the file",
-                    isRetryable: true)
-            }
             answer.body += buffer.prefix(keptBytes - answer.body.count)
             do throws(SinkError) {
                 if isOpen {
@@ -182,6 +192,36 @@ final class BodySaver: Sendable {
             }
         }
         answer.isTruncated = keptBytes > 0 && answer.savedFile?.size != answer.body.count
+    }
+
+    private static func checkEnd(of stream: borrowing FetchStream, at size: Int, total: Int?)
+        throws(FetchError)
+    {
+        guard stream.isTruncated() || size != total ?? size else { return }
+        throw FetchError(
+            kind: .reset, code: "TRUNCATED", message: "the server did not confirm the end of the file",
+            isRetryable: true)
+    }
+
+    /// The rest of a broken download. Throws its failure if it must start again.
+    private func reopen(
+        _ ranges: inout RangeContinuation?, at offset: Int, after failure: FetchError, on loop: RingLoop
+    ) async throws(FetchError) -> FetchStream {
+        while failure.isRetryable, !isOvertime(), let (request, pauseMs) = ranges?.next(at: offset) {
+            let stream: FetchStream
+            do {
+                try await Task.sleep(for: .milliseconds(max(delayMs, pauseMs)))
+                stream = try await loop.stream(request)
+            } catch {
+                guard Task.isCancelled else { continue }
+                throw FetchError(
+                    kind: .cancelled, code: "CANCELLED", message: "the fetch was cancelled",
+                    isRetryable: false)
+            }
+            guard ranges?.accept(status: stream.status, headers: stream.headers) == true else { break }
+            return stream
+        }
+        throw failure
     }
 
     private func checkSize(_ bytes: Int) throws(FetchError) {

@@ -37,6 +37,19 @@ package struct FileSaving: Sendable {
         return FileWriter(in: directory, name: isDecoded ? name.decompressed : name)
     }
 
+    /// Whether a file that a feed or sitemap names is worth fetching. Its response decides in the end.
+    func mayTake(_ url: WebURL, declaredAs declared: String) -> Bool {
+        let url = url.foldingSpelling
+        guard patterns.isEmpty || patterns.contains(where: { $0.firstMatch(in: url.href) != nil }) else {
+            return false
+        }
+        guard let types, let type = ContentType.parse(declared), type.essence != Self.binary else {
+            return true
+        }
+        return types.touches(group: String(type.essence.prefix { $0 != "/" }))
+            || types.contains(type, name: FileName(url, type: type, disposition: nil))
+    }
+
     /// The response's file. A body that was not streamed, such as one from the cache, is written now.
     func file(of response: borrowing Response) async throws(OutputFailure) -> SavedFile? {
         if let file = response.download.savedFile { return file }

@@ -24,6 +24,8 @@ extension UsageRules {
 struct OriginUsage: Sendable {
     var robots = UsageRules.none
     var tdmRep = UsageRules.none
+    /// The name by which a robots directive addresses this crawler.
+    var productToken: String = DownloadConfiguration.productToken
 
     /// What robots.txt says about a URL. A response cannot lift it.
     func robotsPreferences(for url: WebURL) -> UsagePreferences {
@@ -51,6 +53,9 @@ struct OriginUsage: Sendable {
         own += values("tdm-reservation").flatMap { $0.split(separator: ",") }.map {
             UsageStatement(.tdmReservation, String($0), from: .header, policy: values("tdm-policy").first)
         }
+        var directives = RobotsDirectives()
+        for line in values("x-robots-tag") { directives.add(header: line, productToken: productToken) }
+        own += directives.aiRefusals.map { UsageStatement(.robotsDirective, $0, from: .header) }
         preferences.add(own)
         return preferences
     }
@@ -59,12 +64,12 @@ struct OriginUsage: Sendable {
         var headers: [HeaderField] = []
         download.forEachHeader { headers.append(HeaderField($0, $1)) }
         var preferences = preferences(for: url, headers: headers)
-        preferences.add(Self.metaStatements(in: download, url: url))
+        preferences.add(metaStatements(in: download, url: url))
         preferences.add(download.withBody { DocumentReservations.statements(in: $0) })
         return preferences
     }
 
-    private static func metaStatements(in download: borrowing Download, url: WebURL) -> [UsageStatement] {
+    private func metaStatements(in download: borrowing Download, url: WebURL) -> [UsageStatement] {
         guard download.isHTML else { return [] }
         let type = download.header("content-type").flatMap(ContentType.parse)
         let document = download.withBody { body -> HTMLDocument? in
@@ -72,6 +77,8 @@ struct OriginUsage: Sendable {
             let mayHaveName = unsafe body.withUnsafeBytes { bytes in
                 unsafe bytes.prefix(64).contains(0)
                     || bytes.bindMemory(to: UInt8.self).span.contains(ignoringCase: "tdm-reservation")
+                    || bytes.bindMemory(to: UInt8.self).span.contains(ignoringCase: "noai")
+                    || bytes.bindMemory(to: UInt8.self).span.contains(ignoringCase: "noimageai")
             }
             guard mayHaveName else { return nil }
             return HTMLDocument(body, url: url, charset: type?.charset, isXHTML: type?.isXHTML ?? false)
@@ -81,9 +88,16 @@ struct OriginUsage: Sendable {
             elements.filter { $0["name"]?[...].trimmed.lowercased() == name }.map { $0["content"] ?? "" }
         }
         let policy = contents("tdm-policy").first
-        return contents("tdm-reservation").map {
+        var directives = RobotsDirectives()
+        for element in elements {
+            directives.add(
+                metaNamed: element["name"] ?? "", content: element["content"] ?? "",
+                productToken: productToken)
+        }
+        let reservations = contents("tdm-reservation").map {
             UsageStatement(.tdmReservation, $0, from: .html, policy: policy)
         }
+        return reservations + directives.aiRefusals.map { UsageStatement(.robotsDirective, $0, from: .html) }
     }
 }
 

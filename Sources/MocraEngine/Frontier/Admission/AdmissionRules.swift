@@ -47,7 +47,7 @@ struct AdmissionRules: Sendable {
     @inline(__always)
     func excludes<Payload>(_ candidate: FrontierCandidate<Payload>) -> Bool {
         candidate.isLink && !filter.isEmpty
-            && !filter.allows(candidate.url, onlyExcludes: candidate.isUnscoped)
+            && !(candidate.passesPatterns ?? filter.allows(candidate.url, onlyExcludes: candidate.isUnscoped))
     }
 
     /// Pairs each candidate with its `refusal`.

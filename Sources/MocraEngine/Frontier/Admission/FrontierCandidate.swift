@@ -35,6 +35,8 @@ struct FrontierCandidate<Payload: Sendable>: Sendable {
     var isRedirect: Bool = false
     /// Whether it was queued before the URL patterns changed, and they now rule it out.
     var isExcluded: Bool = false
+    /// What the patterns say of a URL that has another spelling. Nil if `url` alone decides.
+    var passesPatterns: Bool?
 
     init(
         url: WebURL, identity: URLFingerprint?, depth: Int, priority: Int, isInScope: Bool = true,

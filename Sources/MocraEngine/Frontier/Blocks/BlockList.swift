@@ -97,7 +97,7 @@ package struct BlockList: Sendable {
     }
 
     /// Refuses a pipe, which could block and cannot be read a second time.
-    private static func open(_ path: String) throws(Failure) -> FileBytes {
+    static func open(_ path: String) throws(Failure) -> FileBytes {
         let descriptor = unsafe Glibc.open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
         guard descriptor >= 0 else {
             let reason = FileDescriptor.Failure(errno).reason

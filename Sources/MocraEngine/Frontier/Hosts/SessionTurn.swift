@@ -8,6 +8,8 @@ enum SessionUse: UInt8, Sendable {
     case exclusive
     /// It is exclusive and reads what an earlier request left in the session, so it goes first.
     case continuation
+    /// A sitemap is exclusive, so that its pages are queued before the host chooses its next request.
+    case sitemap
 }
 
 /// Keeps other requests of a host away from one that changes the session.

@@ -4,6 +4,8 @@ import MocraFastPath
 struct ListLinks: Node {
     /// `SiteAssets` addresses its requests to this key.
     static let key: NodeKey = SiteAsset.key
+    /// Marks the request for a link, as opposed to an asset.
+    static let linkKey: String = "list_link"
 
     private let features: SiteFeatures
     private let recorder: LinkRecorder
@@ -72,6 +74,7 @@ struct ListLinks: Node {
         found.followLinks(of: response)
         for var request in found.requests {
             request.node = Self.key
+            request.meta[Self.linkKey] = "true"
             output.follow(request)
         }
     }

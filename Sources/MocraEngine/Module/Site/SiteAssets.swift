@@ -38,7 +38,7 @@ struct SiteAssets {
             }
             found.append((asset, url))
             guard let url else { continue }
-            var request = Request(url)
+            var request = Request(response.written(url, from: asset.reference))
             (request.node, request.isStep) = (SiteAsset.key, false)
             if level > 0 { request.meta[Self.levelKey] = String(level) }
             requests.append(request)

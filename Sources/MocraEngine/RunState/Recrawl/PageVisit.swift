@@ -74,6 +74,8 @@ struct PageVisit: Sendable {
     static func outcome(of record: FetchRecord, wasParsed: Bool, isRedirected: Bool) -> Outcome {
         switch record.status {
         case 200..<300 where wasParsed: .content
+        // A search for sitemaps has read the frontier's robots.txt.
+        case 0 where wasParsed: .content
         // Middleware has replaced the request.
         case let status where isRedirected && !Redirects.statuses.contains(status): .temporaryRedirect
         case 304: .notModified

@@ -13,6 +13,8 @@ struct LinkJudge {
 
     let index: any Store
     let run: StoredRun?
+    /// Statuses of failure that count as working.
+    let accepted: Set<Int>
 
     /// Failures that say nothing about the target.
     private static let inconclusive: Set<ErrorKind> = [
@@ -29,7 +31,7 @@ struct LinkJudge {
                 url = target
                 continue
             case .page(let anchors, let isComplete): verdict = .page(anchors: anchors, isComplete: isComplete)
-            case .status(let status): verdict = Self.verdict(status: status)
+            case .status(let status): verdict = self.verdict(status: status)
             case .failed(let kind, let message): verdict = Self.verdict(kind, message: message)
             case nil: verdict = try verdictFromHistory(url)
             }
@@ -72,14 +74,15 @@ struct LinkJudge {
         case (.filtered(.filter), _): return .excluded
         case (.filtered(let reason), _): return .problem(isBroken: false, reason: reason.explanation)
         case (.queued, _): return .problem(isBroken: false, reason: "the crawl stopped before it")
-        case (_, let fetch?) where fetch.status >= 400: return Self.verdict(status: fetch.status)
+        case (_, let fetch?) where fetch.status >= 400: return verdict(status: fetch.status)
         case (.dead(let kind), let fetch): return Self.verdict(kind, message: fetch?.message ?? "")
         case (.done, let fetch):
             return fetch?.error.map { Self.verdict($0, message: fetch?.message ?? "") } ?? .fine
         }
     }
 
-    private static func verdict(status: Int) -> Verdict {
+    private func verdict(status: Int) -> Verdict {
+        if accepted.contains(status) { return .fine }
         if Redirects.statuses.contains(status) {
             return .problem(isBroken: false, reason: "status \(status) without an http or https target")
         }

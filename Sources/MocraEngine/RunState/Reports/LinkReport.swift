@@ -23,9 +23,11 @@ package struct LinkReport: Sendable {
     /// Reads what `LinkRecorder` wrote.
     ///
     /// - Parameter run: Explains URLs without a result. Nil for a crawl in memory.
-    package static func read(_ index: SiteIndex, run: StoredRun?) async throws(OutputFailure) -> LinkReport {
+    package static func read(_ index: SiteIndex, run: StoredRun?, accepting statuses: Set<Int>)
+        async throws(OutputFailure) -> LinkReport
+    {
         try await index.use { store throws(StoreError) in
-            let judge = LinkJudge(index: store, run: run)
+            let judge = LinkJudge(index: store, run: run, accepted: statuses)
             var report = LinkReport()
             var target: Target?
             try store.scan(LinkRecorder.references, from: [], below: nil, reversed: false) {

@@ -35,6 +35,7 @@ final class CandidateBuilder: Sendable {
     /// The longest URL that stays bytes in `PlainLinks`; 0 if none does.
     private let plainLengthMax: Int
     private let filter: URLFilter?
+    private let maxDepth: Int
 
     /// - Parameter filteredLane: The lane whose hosts the seen filter knows. Nil if it knows all hosts, as
     ///   that of a store does. The store then deduplicates a page's plain links itself.
@@ -47,6 +48,7 @@ final class CandidateBuilder: Sendable {
         defaultPriority = context.defaultPriority.callback
         let limits = context.limits.frontier
         filter = limits.filter.isEmpty ? nil : limits.filter
+        maxDepth = limits.maxDepth ?? .max
         // Priorities need a parsed URL.
         plainLengthMax = filteredLane == nil && defaultPriority == nil ? limits.maxURLLength : 0
     }
@@ -111,7 +113,10 @@ final class CandidateBuilder: Sendable {
         let areAlike = filter == nil || modules[source.module].hasOrdinaryLinks(step: source.node)
         let lengthMax = areAlike && links.base.host == source.parent?.host ? plainLengthMax : 0
         let seeds = modules[source.module].scope.seedIndex
-        let keepsPlain = rules.canonicalization == .default && rules.mirrors?.original(of: links.base) == nil
+        let keepsPlain =
+            rules.canonicalization == .default && rules.mirrors?.original(of: links.base) == nil
+            && links.base.foldingSpelling == links.base
+            && (rules.droppedParameters == nil || links.base.query == nil)
         let (urls, ends) = keepsPlain ? links.plainURLs() : ([], [])
         var allowed = PlainGroup()
         var excluded = PlainGroup()
@@ -185,8 +190,10 @@ final class CandidateBuilder: Sendable {
     private func pending(_ request: Request, node: Int, from source: RequestSource) -> PendingRequest {
         var request = request
         let route = request.url.route
-        // Credentials in a URL are not sent, and would make two URLs of one.
-        request.url = request.url.withoutCredentials.canonicalized(rules.canonicalization)
+        if let dropped = rules.droppedParameters, isLink(request, node: node, from: source) {
+            request.url = request.url.canonicalized(.trackingParameters, tracking: dropped)
+        }
+        request.normalizeURL(rules.canonicalization)
         if source.parent != nil, let original = rules.mirrors?.original(of: request.url),
             request.isSafe, !request.headers.contains(where: { Redirects.isBoundToOrigin($0.name) })
         {
@@ -199,6 +206,13 @@ final class CandidateBuilder: Sendable {
             request: request, moduleIndex: source.module, nodeIndex: node, parent: source.parent)
         pending.laps = source.laps
         return pending
+    }
+
+    /// Whether it is an ordinary link of a page, and not a seed, a form, a next page, a sitemap or an asset.
+    private func isLink(_ request: Request, node: Int, from source: RequestSource) -> Bool {
+        source.parent != nil && source.input == nil && request.work == nil && request.method == "GET"
+            && !request.dontFilter && request.url.query != nil
+            && modules[source.module].hasOrdinaryLinks(step: node) && request.node != SiteRobots.key
     }
 
     private func identity(of pending: PendingRequest) -> URLFingerprint? {
@@ -216,7 +230,9 @@ final class CandidateBuilder: Sendable {
     ) -> FrontierCandidate<PendingRequest> {
         let module = pending.moduleIndex
         let seed = identity != nil && isStreamedSeed(pending) ? seed(for: pending) : nil
-        let (pending, depth) = (seed ?? pending, seed == nil ? depth : 0)
+        let depth = seed == nil ? depth : 0
+        var pending = seed ?? pending
+        if !rules.hasCurrentRows { pending.request.spelling = nil }
         var priority = pending.request.priority
         if let defaultPriority, priority == 0, !pending.isRedirect { priority = defaultPriority(pending) }
         var candidate = FrontierCandidate(
@@ -230,6 +246,15 @@ final class CandidateBuilder: Sendable {
         candidate.isLink = pending.parent != nil && !isIndex && !reach.carriesWork
         candidate.isRedirect = pending.isRedirect
         candidate.isUnscoped = reach != .scope
+        if !isInScope, candidate.isLink, rules.takesOneHop, modules[module].isSiteCrawl {
+            // No link leads further, because `OneHopStage` drops those of such a page.
+            candidate.isInScope = true
+            if depth <= maxDepth { candidate.isUnscoped = true }
+        }
+        if let filter, pending.request.spelling != nil {
+            candidate.passesPatterns = filter.allows(
+                pending.request.url, or: pending.request.sentURL, onlyExcludes: candidate.isUnscoped)
+        }
         if let work = pending.request.work, work.traits.contains(.urgent) {
             candidate.priority = RequestOwnership.urgentPriority + Int(work.level)
         }
@@ -258,6 +283,7 @@ final class CandidateBuilder: Sendable {
             else { return nil }
             request = own
         }
+        request.spelling = pending.request.spelling
         return PendingRequest(request: request, moduleIndex: pending.moduleIndex, nodeIndex: 0, parent: nil)
     }
 

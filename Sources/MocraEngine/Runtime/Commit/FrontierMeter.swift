@@ -52,7 +52,7 @@ package final class FrontierMeter: @unchecked Sendable {
         found.candidates.reserveCapacity(texts.count)
         for text in texts {
             var request = Request(try WebURL(utf8: text.span))
-            request.url = request.url.withoutCredentials.canonicalized()
+            request.normalizeURL()
             let candidate = FrontierStore.Candidate(
                 url: request.url, identity: request.identity(namespace: modules[0].namespace),
                 depth: 1, priority: 0,

@@ -35,7 +35,7 @@ struct FrontierPager {
         ownership = context.urlRules.ownership
         let limits = context.limits.frontier
         exclusions =
-            limits.filter.isEmpty || context.politeness.restartedAt == nil
+            limits.filter.isEmpty || context.politeness.restartedAt == nil && !limits.filter.hasLists
             ? nil : (CandidateBuilder(context, filtersOnlyLane: nil), AdmissionRules(limits, domains: nil))
         windows = FrontierWindowMachine(
             budget: context.limits.bufferedURLsMax, laneCount: context.limits.laneCount)

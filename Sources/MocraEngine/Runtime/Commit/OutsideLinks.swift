@@ -24,7 +24,7 @@ final class OutsideLinks {
         let intake = durable.sieve.intake
         guard intake != .nothing, frontier.seen.layout == .indexed, frontier.absent.isEmpty,
             attempt.onDiscovery == nil, context.defaultPriority.callback == nil, !context.plan.isStanding,
-            context.modules[attempt.module].changes == nil,
+            context.modules[attempt.module].changes == nil, !context.urlRules.takesOneHop,
             context.modules[attempt.module].hasOrdinaryLinks(step: attempt.page.nodeIndex)
         else { return nil }
         page = RequestSource(attempt.entry)

@@ -447,6 +447,8 @@ final class PersistentCommitPath: CommitPath {
     }
 
     func requeueDeferred(_ reason: DeferredURLs.Reason, of domain: String?, on lane: isolated CrawlLane) {
+        // A link that the earlier patterns refused must reach the store again.
+        if reason == .excluded { submitted = SubmittedURLs(context.limits) }
         let requeue = DeferredRequeue(
             reason: reason, domain: domain, durable: durable, lane: lane.index, laneCount: lane.peers.count)
         let check = holdRules(of: lane).check
@@ -454,9 +456,8 @@ final class PersistentCommitPath: CommitPath {
     }
 
     private func holdRules(of lane: isolated CrawlLane) -> HoldRules {
-        let settings = context.plan.configuration.frontier
-        return HoldRules(
-            DeferralCheck(settings, lane.frontier.hosts.rules, durable.frontier), isEnabled: holdsHosts)
+        HoldRules(
+            DeferralCheck(context.plan, lane.frontier.hosts.rules, durable.frontier), isEnabled: holdsHosts)
     }
 
     private func recheck(_ rules: HoldRules, of domain: String?, on lane: isolated CrawlLane) {

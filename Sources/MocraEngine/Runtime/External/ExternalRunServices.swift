@@ -27,7 +27,7 @@ final class ExternalRunServices: ExternalServices {
     func fetch(_ request: Request, proxy: FetchProxy?) async throws(FetchError) -> OwnedAnswer {
         guard let lane = lane.withLock({ $0 }) else { throw .cancellation }
         var page = PendingRequest(request: request, moduleIndex: module, nodeIndex: 0, parent: nil)
-        page.request.url = request.url.withoutCredentials.canonicalized()
+        page.request.normalizeURL()
         return try await fetch(page, proxy: proxy, on: lane)
     }
 

@@ -13,6 +13,8 @@ import MocraFastPath
         indirect case fail(RequestID, FetchFailure, wasTried: Bool)
         /// Tells a page's step of a failure that has no retry.
         indirect case report(RequestID, FetchFailure)
+        /// A request for robots.txt, which the frontier has read already.
+        indirect case answer(RequestID, sitemaps: [String])
         indirect case robots(RobotsTicket)
         indirect case lookup(WebURL, host: Int)
     }
@@ -292,6 +294,9 @@ import MocraFastPath
         case .fail(let id, let failure, let wasTried):
             page = attempt(id)
             verdict = await failures.hostFailed(page, failure, wasTried: wasTried, on: self)
+        case .answer(let id, let sitemaps):
+            page = attempt(id)
+            verdict = await KnownSitemaps.answer(page, with: sitemaps, on: self)
         case .report(let id, let failure):
             page = attempt(id)
             verdict = await failures.giveUp(page, failure, wasTried: true, on: self)
@@ -343,6 +348,12 @@ import MocraFastPath
                 frontier.undoFirstStart(id)
                 return .report(id, .notSent)
             case .fetch(let id):
+                if frontier.entry(id).subject.payload.nodeIndex != 0,
+                    let sitemaps = KnownSitemaps.named(for: id, on: self)
+                {
+                    frontier.undoFirstStart(id)
+                    return .answer(id, sitemaps: sitemaps)
+                }
                 if frontier.entry(id).starts != 1 || takePageBudget(id, at: now) {
                     return .page(id, pacedTurn)
                 }
@@ -482,6 +493,7 @@ import MocraFastPath
         case .served(let host): frontier.served(host)
         case .orders(let orders): LaneSteering.apply(orders, on: self)
         case .blockLists(let lists): LaneSteering.apply(lists, on: self)
+        case .patternsChanged: LaneSteering.applyPatterns(on: self)
         case .pageBudgetUsed: return filterUnstarted()
         case .moduleSuspended: return supervisor.setAsideSuspended(on: self)
         }

@@ -10,6 +10,8 @@ enum LaneMessage: Sendable {
     case served(Int)
     case orders([String: HostOrder])
     case blockLists([BlockList])
+    /// A file of URL patterns has been read again.
+    case patternsChanged
     /// The run's page budget is used, and the remaining URLs are to be filtered.
     case pageBudgetUsed
     /// A module has reached its error limit.

@@ -33,6 +33,21 @@ enum LaneSteering {
         for reason in lifted { lane.commitPath.requeueDeferred(reason, of: domain, on: lane) }
     }
 
+    /// Judges the queued URLs in memory again. Those on disk are judged when they are loaded.
+    static func applyPatterns(on lane: isolated CrawlLane) {
+        let builder = CandidateBuilder(lane.context, filtersOnlyLane: lane.index)
+        for id in lane.frontier.table.ids {
+            let entry = lane.frontier.table[id]
+            let candidate = builder.candidate(entry.payload, depth: entry.depth)
+            // An entry that was loaded as excluded is exempt from robots.txt, so it must return by the store.
+            let isExempt =
+                candidate.obeysRobots && !lane.frontier.hosts[entry.host].origins[entry.origin].obeysRobots
+            let isExcluded = entry.isExcluded && isExempt || lane.frontier.admission.excludes(candidate)
+            lane.frontier.table[id].isExcluded = isExcluded
+        }
+        lane.commitPath.requeueDeferred(.excluded, of: nil, on: lane)
+    }
+
     static func apply(_ lists: [BlockList], on lane: isolated CrawlLane) {
         lane.frontier.hosts.rules.lists = lists
         lane.frontier.applyRules()

@@ -25,7 +25,7 @@ struct ResponsePolicy: Sendable {
         let retryAfterMs = response.retryAfterMs
         let (progress, random) = (lane.attempts(id), lane.random.next())
         let verdict = lane.classifier.answered(
-            status, redirectTarget: response.redirectTarget, retryAfterMs: retryAfterMs, progress,
+            status, redirectTarget: response.writtenRedirectTarget, retryAfterMs: retryAfterMs, progress,
             random: random, at: now)
         let answer = SiteResponse(status: status, retryAfterMs: retryAfterMs, startedAt: attempt.startedAt)
         if 200..<300 ~= status, context.politeness.failureBudget?.abandonsHosts == true,

@@ -22,6 +22,11 @@ struct StageServices: Sendable {
 
     func isInScope(_ id: RequestID) -> Bool { lane.assumeIsolated { $0.isInScope(id) } }
 
+    /// The robots.txt of the URL's origin, if the frontier has it.
+    func robots(of url: WebURL) -> RobotsOutcome? {
+        lane.assumeIsolated { $0.frontier.robots(of: url, at: .now()) }
+    }
+
     /// Changes the run's counters, whatever becomes of the page.
     func count(_ change: @Sendable (inout LaneStatistics) -> Void) {
         lane.assumeIsolated { change(&$0.statistics) }

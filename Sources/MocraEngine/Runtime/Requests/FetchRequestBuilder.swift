@@ -46,7 +46,8 @@ final class FetchRequestBuilder {
         if acceptsOnlyGzip, !headers.contains(where: { $0.name.lowercased() == "accept-encoding" }) {
             headers.append(HeaderField("Accept-Encoding", "gzip"))
         }
-        var fetch = FetchRequest(request.url, method: request.method, headers: headers, body: request.body)
+        var fetch = FetchRequest(
+            request.sentURL, method: request.method, headers: headers, body: request.body)
         fetch.timeoutMs = request.timeoutMs ?? modules[module].timeoutMs
         fetch.bodyBytesMax = modules[module].nodes[pending.nodeIndex].bodyBytesMax
         if fetch.bodyBytesMax == nil, !readsAllBodies {

@@ -10,10 +10,11 @@ struct RedirectRules: Sendable {
     /// again, up to `max_redirects` times.
     ///
     /// - Parameter page: As it was sent, with its session, which the target expects.
-    func follow(_ page: PendingRequest, status: Int, to target: WebURL, _ gaps: inout PageGaps)
+    func follow(_ page: PendingRequest, status: Int, to written: WebURL, _ gaps: inout PageGaps)
         -> PendingRequest
     {
-        var next = Redirects.follow(page, status: status, to: target)
+        var next = Redirects.follow(page, status: status, to: written)
+        let target = next.request.url
         let (module, cookies) = (page.moduleIndex, context.sessions.cookies)
         if cookies?.applies(to: target, module: module) == true {
             if next.redirectChain.contains(target) { next.request.dontFilter = true }

@@ -58,6 +58,7 @@ final class RequestOwnership: Sendable {
     // MARK: Sessions
 
     func sessionUse(of pending: PendingRequest) -> SessionUse {
+        if !pending.request.isPlain, pending.request.meta[SiteSitemap.shareKey] != nil { return .sitemap }
         guard isEnabled, usesSession(pending) else { return .shared }
         let request = pending.request
         if request.has(.holdsSession) { return .continuation }

@@ -9,7 +9,7 @@ struct SessionClient: Sendable {
         var page = first
         while true {
             let response = try await send(page, on: lane)
-            guard let target = response.redirectTarget,
+            guard let target = response.writtenRedirectTarget,
                 page.redirectChain.count < lane.classifier.maxRedirects
             else { return response }
             var gaps = PageGaps()

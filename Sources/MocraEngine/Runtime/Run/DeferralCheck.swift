@@ -9,11 +9,11 @@ struct DeferralCheck: Sendable {
     /// The result of the last budget check. One entry is enough, because a host's rows are adjacent.
     private var last: (host: Substring, hasBudget: Bool) = ("", false)
 
-    init(_ settings: FrontierConfiguration, _ rules: HostRules, _ frontier: FrontierStore) {
-        self.settings = settings
+    init(_ plan: RunPlan, _ rules: HostRules, _ frontier: FrontierStore) {
+        settings = plan.configuration.frontier
         self.rules = rules
         self.frontier = frontier
-        filter = URLFilter(include: settings.include, exclude: settings.exclude)
+        filter = plan.filter
     }
 
     /// Queues what a resumed run allows. Call it before the lanes start.
@@ -27,10 +27,12 @@ struct DeferralCheck: Sendable {
         for (name, order) in orders {
             rules.set(FrontierOrder(isDropped: order.droppedFor != nil, maxPages: order.maxPages), for: name)
         }
-        var check = DeferralCheck(plan.configuration.frontier, rules, frontier)
+        var check = DeferralCheck(plan, rules, frontier)
         for reason in DeferredURLs.Reason.allCases where reason != .trap || !check.settings.trapGuard {
             let (key, digest) = (reason.checkKey, LogRow.key(check.digest(reason)))
-            guard try frontier.store.value(.meta, key) != digest else { continue }
+            // Pattern files may have had other contents since the last check.
+            let mayHaveChanged = reason == .excluded && check.filter.hasLists
+            guard try frontier.store.value(.meta, key) != digest || mayHaveChanged else { continue }
             var hasRows = false
             try await DeferredURLs(frontier: frontier, reason: reason).requeue(writer, progress) {
                 url throws(StoreError) in
@@ -52,7 +54,7 @@ struct DeferralCheck: Sendable {
         let text: String =
             switch reason {
             case .trap: "\(settings.trapGuard)"
-            case .excluded: "\(settings.include) \(settings.exclude)"
+            case .excluded: "\(settings.include) \(settings.exclude)" + (filter.hasLists ? " and files" : "")
             case .blocked: "\(rules.blocksDigest)"
             case .budget: "\(rules.budgetsDigest) \(budgets.map { $0 ?? -1 })"
             }

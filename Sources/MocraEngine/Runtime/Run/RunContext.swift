@@ -97,7 +97,7 @@ final class RunContext: Sendable {
         self.politeness = politeness
         let defaultOverrides = ListRetries.overrides(modules, configuration)
         limits = RunLimits(
-            configuration, laneCount: laneCount, lifeCycle,
+            configuration, laneCount: laneCount, lifeCycle, filter: plan.filter,
             obeysRobots: modules.indices.contains(where: politeness.obeysRobots),
             failsHostsEarly: !defaultOverrides.isEmpty,
             demotesWaste: !plan.isStanding && modules.allSatisfy(\.followsAllLinks),
@@ -115,7 +115,7 @@ final class RunContext: Sendable {
         let cookies =
             state.map(\.sessions) ?? SessionCookies.begun(modules, isDefault: download.enableSession)
         sessions = RunSessions(modules, cookies: cookies)
-        urlRules = URLRules(plan, sessions, state, keepsRoutes: lifeCycle.keepsRoutes)
+        urlRules = URLRules(plan, sessions, state, lifeCycle)
         (fetchSlots, queueMemory) = (loops?.slots ?? [], options.runtime?.queueMemory)
         parserPool = loops?.parsers ?? ParserPool(threads: configuration.resources.parsers)
         telemetry = RunTelemetry(
@@ -217,6 +217,12 @@ final class URLRules: Sendable {
     let renderMode: RenderMode
     /// Whether the URL of a rendered page may have a route after `#`.
     let keepsRoutes: Bool
+    /// See `RunPart.hasCurrentRows`.
+    let hasCurrentRows: Bool
+    /// The query parameters that links lose. Nil for none.
+    let droppedParameters: URLTrackingParameters?
+    /// Whether a site crawl fetches the pages beyond its scope that it links to.
+    let takesOneHop: Bool
     /// Nil for a run with legacy defaults.
     let seedScope: SeedScope?
     /// Nil unless links to mirrors lead to their originals.
@@ -225,10 +231,16 @@ final class URLRules: Sendable {
     let ownership: RequestOwnership
 
     /// A resumed run keeps the rules that it began with.
-    fileprivate init(_ plan: RunPlan, _ sessions: RunSessions, _ state: RunState?, keepsRoutes: Bool) {
+    fileprivate init(
+        _ plan: RunPlan, _ sessions: RunSessions, _ state: RunState?, _ lifeCycle: any RunLifeCycle
+    ) {
         let mergesMirrors = plan.configuration.frontier.mergesMirrors && !plan.isStanding
         mirrors = mergesMirrors && plan.modules.allSatisfy(\.mergesMirrors) ? Mirrors() : nil
-        self.keepsRoutes = keepsRoutes
+        keepsRoutes = lifeCycle.keepsRoutes
+        hasCurrentRows = lifeCycle.hasCurrentRows
+        let dropped = plan.configuration.frontier.droppedParameters
+        droppedParameters = dropped.isEmpty ? nil : URLTrackingParameters(dropped)
+        takesOneHop = plan.configuration.frontier.takesOneHop
         canonicalization = plan.configuration.frontier.canonicalization
         renderMode = plan.configuration.download.render
         seedScope = state == nil ? SeedScope(plan.modules) : state?.seedScope

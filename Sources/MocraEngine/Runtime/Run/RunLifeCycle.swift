@@ -10,10 +10,11 @@ protocol RunLifeCycle: Sendable {
     var providedStore: (any Store)? { get }
     /// Whether the rows are in a journal with checksums, and move with the run from node to node.
     var isReplicated: Bool { get }
-    /// The next three say which row formats every possible owner of the run can read.
+    /// The next four say which row formats every possible owner of the run can read.
     var separatesWork: Bool { get }
     var seenLayout: SeenLayout { get }
     var keepsRoutes: Bool { get }
+    var hasCurrentRows: Bool { get }
     /// Distinguishes this shard's crash marks from those of the run's other shards.
     var markOwner: UInt64 { get }
     /// The time after which no node has sent a request for the run. If nil, this node's lease file has it.
@@ -70,6 +71,7 @@ struct StandaloneLifeCycle: RunLifeCycle {
     var separatesWork: Bool { true }
     var seenLayout: SeenLayout { .indexed }
     var keepsRoutes: Bool { true }
+    var hasCurrentRows: Bool { true }
     var markOwner: UInt64 { 0 }
     var idleSince: LoopInstant? { nil }
     var inheritedRobots: RobotsHandover? { nil }

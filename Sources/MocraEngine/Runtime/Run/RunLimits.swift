@@ -18,7 +18,7 @@ final class RunLimits: Sendable {
 
     init(
         _ configuration: EngineConfiguration, laneCount: Int, _ lifeCycle: any RunLifeCycle,
-        obeysRobots: Bool,
+        filter: URLFilter, obeysRobots: Bool,
         failsHostsEarly: Bool = false, demotesWaste: Bool = false, isStanding: Bool = false
     ) {
         let (loops, share) = lifeCycle.loops(laneCount: laneCount, configuration)
@@ -43,8 +43,7 @@ final class RunLimits: Sendable {
             robotsTimeoutMs: min(RobotsQueueMachine.timeoutMs, configuration.download.fetch.timeoutMs),
             // With a depth limit, the order decides which pages are within it.
             guardsTraps: limits.trapGuard, demotesWaste: demotesWaste && limits.maxDepth == nil,
-            filter: URLFilter(include: limits.include, exclude: limits.exclude),
-            poolSize: poolSize, loopShare: share,
+            filter: filter, poolSize: poolSize, loopShare: share,
             hasOwnBackoff: configuration.policy.overrides.contains { $0.backoff != nil })
         moduleTimeoutMs = configuration.crawler.moduleTurnMs
         bufferedURLsMax = memoryBytes / RunContext.heldBytes / laneCount

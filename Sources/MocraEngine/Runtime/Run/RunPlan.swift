@@ -27,6 +27,7 @@ final class RunPlan: Sendable {
     /// The modules' `context.cache`. A local one persists if the run does.
     let cache: ModuleCache
     let blockLists: BlockLists?
+    let filter: URLFilter
     /// The stopped crawl that the run continues.
     let movedCrawl: MovedCrawl?
     let movedOverrides: MovedOverrides?
@@ -56,10 +57,12 @@ final class RunPlan: Sendable {
         do throws(BlockList.Failure) {
             blockLists = try BlockLists.open(configuration.frontier.blockLists)
         } catch {
-            throw .fetcher(
-                FetchError(
-                    kind: .config, code: "BLOCK_LIST", message: "frontier.block_lists: \(error)",
-                    isRetryable: false))
+            throw .listRefused("frontier.block_lists: \(error)")
+        }
+        do throws(BlockList.Failure) {
+            filter = try URLFilter(configuration.frontier)
+        } catch {
+            throw .listRefused("URL patterns: \(error)")
         }
         itemSinks = parts.sinks.filter { !($0 is any ArchiveSink) }
         fetchRouter = FetchRouter(
@@ -72,6 +75,7 @@ final class RunPlan: Sendable {
 
     /// The only host that the modules' scopes name. Further lanes would have nothing to do for such a run.
     var soleHost: Substring? {
+        guard !configuration.frontier.takesOneHop else { return nil }
         var sole: Substring?
         for module in modules {
             let hosts = module.scope.listedHosts

@@ -111,6 +111,7 @@ struct RunStateOpener {
         } catch {
             throw DescriptorLimit.cause(of: error)
         }
+        try checkLists(in: store)
         var state: RunState
         do throws(StoreError) {
             try SinkResumption.restore(sinks, from: store)
@@ -128,6 +129,19 @@ struct RunStateOpener {
             throw error
         }
         return state
+    }
+
+    /// Closes the store if the run must not resume with its lists.
+    private func checkLists(in store: any Store) throws(EngineError) {
+        let refusal: EngineError?
+        do throws(StoreError) {
+            refusal = try FilledLists(plan).refusal(in: store)
+        } catch {
+            refusal = DescriptorLimit.cause(of: error)
+        }
+        guard let refusal else { return }
+        store.close()
+        throw refusal
     }
 
     /// The directories outside the store whose disks the run fills.

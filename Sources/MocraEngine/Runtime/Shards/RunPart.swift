@@ -75,6 +75,9 @@ package final class RunPart: Sendable {
     let seenLayout: SeenLayout
     /// False if nodes of version 0.2.0, whose URLs have no routes after `#`, may own other shards.
     let keepsRoutes: Bool
+    /// False if nodes of version 0.5.0 may own shards. They know neither the spelling of a URL, nor requests
+    /// for the files of a feed.
+    let hasCurrentRows: Bool
     let sendsVotes: Bool
     /// See `ShardStore.linkBase`.
     let linkBase: UInt64
@@ -85,12 +88,13 @@ package final class RunPart: Sendable {
     package init(
         run: String, _ shards: ShardMap, store: any Store, node: Node, onlyDelivers: Bool,
         separatesWork: Bool = true, seenLayout: SeenLayout = .indexed, keepsRoutes: Bool = true,
-        sendsVotes: Bool = true, linkBase: UInt64 = 0
+        hasCurrentRows: Bool = true, sendsVotes: Bool = true, linkBase: UInt64 = 0
     ) {
         (self.seenLayout, self.keepsRoutes) = (seenLayout, keepsRoutes)
         (self.run, self.shards, self.store, self.node) = (run, shards, store, node)
         self.onlyDelivers = onlyDelivers
         self.separatesWork = separatesWork
+        self.hasCurrentRows = hasCurrentRows
         self.sendsVotes = sendsVotes
         self.linkBase = linkBase
     }

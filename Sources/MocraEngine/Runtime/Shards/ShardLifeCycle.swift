@@ -9,6 +9,7 @@ struct ShardLifeCycle: RunLifeCycle {
     var separatesWork: Bool { part.separatesWork }
     var seenLayout: SeenLayout { part.seenLayout }
     var keepsRoutes: Bool { part.keepsRoutes }
+    var hasCurrentRows: Bool { part.hasCurrentRows }
     var markOwner: UInt64 { UInt64(part.shards.own + 1) }
     var idleSince: LoopInstant? { part.node.idleSince }
     var inheritedRobots: RobotsHandover? { part.node.robots }

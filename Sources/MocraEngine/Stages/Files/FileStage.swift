@@ -24,6 +24,7 @@ final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
             context.limits.fetch,
             fileBytesMax: context.plan.configuration.download.maxFileSizeBytes,
             mayStream: usage?.streamingRule(for: attempt), patience: context.patience,
+            delayMs: attempt.host.update { $0.politeness.distanceMs },
             isOvertime: { coordinator.stopCause == .maxTime }, fail: { coordinator.end(.failed(.sink($0))) })
         return .next
     }

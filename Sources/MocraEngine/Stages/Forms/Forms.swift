@@ -34,7 +34,8 @@ private final class FormStage: FetchStage, ResponseStage, VerdictStage {
 
     /// Gives the request the work that its redirect inherits.
     func prepare(_ attempt: Attempt) -> StageResult {
-        guard attempt.entry.sessionUse != .shared || !attempt.page.request.isSafe else { return .next }
+        let use = attempt.entry.sessionUse
+        guard use != .shared && use != .sitemap || !attempt.page.request.isSafe else { return .next }
         attempt.page.request = ownership.sent(
             attempt.page, isExclusive: attempt.entry.holdsSession,
             isLogin: LoginForm.hasPassword(attempt.page.request))
@@ -57,7 +58,7 @@ private final class FormStage: FetchStage, ResponseStage, VerdictStage {
             guard attempt.entry.holdsSession else { return .end(SearchIsolation.repeatAlone(attempt)) }
             page.request.session = attempt.page.request.session
             attempt.next?.request.work = ownership.opening(page, holdsSession: true)
-        case .exclusive, .continuation: break
+        case .exclusive, .continuation, .sitemap: break
         }
         return .next
     }

@@ -1,6 +1,8 @@
+import MocraFastPath
+
 /// In a link check, gives up a host that limits its rate, unless it is the crawled site and the wait is
 /// short. Its URLs are then unverified. So is one with a bot challenge, which is not retried.
-final class LinkCheckStage: Feature, ResponseStage {
+final class LinkCheckStage: Feature, HeaderStage, ResponseStage {
     private static let waitMsMax: Int = 60_000
 
     /// By module.
@@ -15,7 +17,20 @@ final class LinkCheckStage: Feature, ResponseStage {
         guard checksLinks.contains(true) else { return nil }
     }
 
-    func addStages(to pipeline: Pipeline) { pipeline.decision.append(self) }
+    func addStages(to pipeline: Pipeline) {
+        pipeline.headers.append(self)
+        pipeline.decision.append(self)
+    }
+
+    /// Asks for a link as a browser does, since many applications serve their pages only then. An image host
+    /// would answer that with a page, so assets keep their header.
+    func addHeaders(to headers: inout [HeaderField], of page: PendingRequest) {
+        guard checksLinks[page.moduleIndex],
+            page.nodeIndex == 0 || page.request.meta[ListLinks.linkKey] != nil,
+            CacheRules.value("accept", headers) == nil
+        else { return }
+        headers.append(HeaderField("Accept", "text/html,*/*;q=0.8"))
+    }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         // The inputs of a list are treated as in any list.

@@ -12,9 +12,10 @@ final class HTTPFallbackStage: Feature, GiveUpStage {
     func giveUp(_ attempt: Attempt, after failure: FetchFailure) -> GiveUpResult? {
         let page = attempt.entry.payload
         guard failure.isConnectFailure, fallsBackToHTTP(page),
-            let url = try? WebURL("http" + page.request.url.href.dropFirst("https".count))
+            let url = try? WebURL("http" + page.request.sentURL.href.dropFirst("https".count))
         else { return nil }
         var next = Redirects.follow(page, status: 307, to: url)
+        next.request.url = next.request.url.withRoute(page.request.url.route)
         next.redirectChain = []
         next.request.work?.traits.insert(.fallback)
         return .replace(next)

@@ -63,7 +63,8 @@ final class ListStage: Feature, HeaderStage, GiveUpStage, VerdictStage {
         // The step took this URL before, so only a changed module can refuse it.
         guard var request = (try? modules[page.moduleIndex].requests(for: [input]))?.first else { return nil }
         let first = page.redirectChain.first ?? page.request.url
-        request.url = request.url.canonicalized().withRoute(first.route)
+        request.normalizeURL()
+        request.url = request.url.withRoute(first.route)
         request.node = nil
         return PendingRequest(request: request, moduleIndex: page.moduleIndex, nodeIndex: page.nodeIndex)
     }

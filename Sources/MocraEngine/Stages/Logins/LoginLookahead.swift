@@ -63,7 +63,7 @@ struct LoginLookahead {
             let response = Response(Download(answer), pending: page, depth: 0, fetchMs: 0, fetchedAt: .now())
             let sign = SessionInspector(watch: watch, page: page, scope: scope, login: nil).sign(of: response)
             if sign == .reachedLogin || sign == .loggedOut { return true }
-            guard let next = response.redirectTarget else { break }
+            guard let next = response.writtenRedirectTarget else { break }
             // The hop may have renewed the session, and the probe must not send the old cookies.
             _ = context.sessions.takeCookies(response, module: attempt.module)
             page = Redirects.follow(page, status: response.status, to: next)

@@ -98,7 +98,7 @@ struct SignIn: Sendable {
     /// Isolation: any thread, since the module's code calls it.
     private func fetch(_ request: Request, module: Int) async throws -> Response {
         var request = request
-        request.url = request.url.withoutCredentials.canonicalized()
+        request.normalizeURL()
         // A password must not follow a redirect to another site, or reach a cache.
         request.meta[Redirects.boundBodyKey] = "login"
         request.headers.append(HeaderField("Cache-Control", "no-store"))

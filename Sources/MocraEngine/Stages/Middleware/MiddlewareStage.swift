@@ -111,7 +111,7 @@ final class MiddlewareStage: Feature, FetchStage, SendStage, ResponseStage, Fail
             request, node, .input(0, of: module.identity(of: page))
         )
         next.redirectChain.append(attempt.url)
-        next.request.url = request.url.withoutCredentials.canonicalized()
+        next.request.normalizeURL()
         next.request.meta.merge(page.request.meta) { own, _ in own }
         (next.request.work, next.request.dontFilter) = (page.request.work, true)
         if next.request.url == attempt.url { next.request.responseCache = .never }

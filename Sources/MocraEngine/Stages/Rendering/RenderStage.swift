@@ -114,6 +114,8 @@ final class RenderStage: ResponseStage, VerdictStage {
         // The response may have changed the jar, whose cookies the header must agree with.
         let current = services.request(for: page)
         var sent = attempt.sent ?? current
+        // The browser is given the document, and must report it under the URL that the crawl knows.
+        sent.url = page.request.url
         sent.headers.removeAll(where: \.isCookie)
         sent.headers += current.headers.filter(\.isCookie)
         var job = RenderJob(

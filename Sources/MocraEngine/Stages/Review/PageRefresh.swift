@@ -10,12 +10,14 @@ enum PageRefresh {
 
     /// Turns the attempt into a redirect if its page refreshes to another one. For the decision phase.
     static func follow(_ response: borrowing Response, _ attempt: Attempt, redirectsMax: Int) {
-        guard let target = target(of: response), target != response.url else { return }
+        guard let written = target(of: response), case let target = written.foldingSpelling,
+            target != response.url
+        else { return }
         let chain = response.redirectChain
         if chain.contains(target) || chain.count >= redirectsMax {
             attempt.gaps.add(.redirectLoop(target))
         } else {
-            attempt.decision = .redirect(target)
+            attempt.decision = .redirect(written)
         }
     }
 

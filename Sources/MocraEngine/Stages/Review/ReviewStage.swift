@@ -22,6 +22,9 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
         }
         // The rest is about links.
         guard !modules[module].isList else { return }
+        if response.parent == nil, call.parses, !output.hasRequests, output.dispatches.isEmpty {
+            suggestSitemap(&output, for: response, call)
+        }
         let usesCookies = context.sessions.cookies?.isUsed[module] == true
         if !usesCookies { review.removeSessionIDs(&output, of: response) }
         let hasData = !modules[module].listsPages && !(output.items.isEmpty && output.dispatches.isEmpty)
@@ -36,6 +39,20 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
         else { return }
         RedirectRules(context: context).followSeed(
             response.redirectChain.first ?? response.url, to: refresh.url, on: response.url, module: module)
+    }
+
+    /// A module or a spider has followed nothing on a seed that lists URLs.
+    @inline(never)
+    private func suggestSitemap(
+        _ output: inout NodeOutput, for response: borrowing Response, _ call: StepCall
+    ) {
+        let module = modules[call.module]
+        let isSpider = module.external != nil
+        guard !context.plan.isStanding, module.nodeIndices[SiteRobots.key] == nil,
+            isSpider || module.nodes[call.node].type == ObjectIdentifier(DeclaredNode.self),
+            SiteSitemap.isXMLList(response)
+        else { return }
+        output.warn(.sitemapSeed(response.url, isSpider: isSpider))
     }
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {

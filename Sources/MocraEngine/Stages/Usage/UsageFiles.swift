@@ -39,7 +39,7 @@ final class UsageFiles: Sendable {
     /// The cached usage rules of the URL's origin. Nil if a file must be fetched first.
     func cached(for url: WebURL, _ purposes: [UsagePurpose]) -> OriginUsage? {
         guard let robots = cached(.robots, of: url) else { return nil }
-        var usage = OriginUsage(robots: robots)
+        var usage = OriginUsage(robots: robots, productToken: context.politeness.productToken)
         guard Self.needsTDMRep(after: robots, purposes) else { return usage }
         guard let tdmRep = cached(.tdmRep, of: url) else { return nil }
         usage.tdmRep = tdmRep
@@ -50,7 +50,9 @@ final class UsageFiles: Sendable {
     func load(for url: WebURL, _ purposes: [UsagePurpose], _ requester: inout Requester) async throws(Failure)
         -> OriginUsage
     {
-        var usage = OriginUsage(robots: try await load(.robots, of: url, &requester))
+        var usage = OriginUsage(
+            robots: try await load(.robots, of: url, &requester),
+            productToken: context.politeness.productToken)
         if Self.needsTDMRep(after: usage.robots, purposes) {
             usage.tdmRep = try await load(.tdmRep, of: url, &requester)
         }

@@ -257,6 +257,8 @@ public struct ArchiveReplay: Sendable {
         if answer.facts != nil { owned.isTruncated = facts.isTruncated }
         if let wireBytes = facts.wireBytes { owned.wireBytes = wireBytes }
         var request = Request(url)
+        // An archive has the URL that was sent, and the crawl's items had its key.
+        if answer.facts != nil { request.move(to: url) }
         if !facts.notes.isEmpty { request.meta = facts.notes }
         var pending = PendingRequest(request: request, moduleIndex: 0, nodeIndex: nodeIndex)
         pending.parent = facts.parent.flatMap { try? WebURL($0) }

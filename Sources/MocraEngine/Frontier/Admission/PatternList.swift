@@ -1,0 +1,51 @@
+import MocraFastPath
+
+/// A file of URL patterns: one regular expression on each line, and comment lines that start with `#`.
+package struct PatternList: WatchedList {
+    /// Each link is searched for each of them.
+    private static let patternsMax: Int = 10_000
+    private static let bytesMax: Int = 16 << 20
+
+    let patterns: URLPatterns
+    let hasLines: Bool
+
+    package init(path: String) throws(BlockList.Failure) {
+        let file = try BlockList.open(path)
+        var found: [TextPattern] = []
+        var hasLines = false
+        var problem: String?
+        do throws(TextFileError) {
+            try file.decryptIfSealed()
+            try TextReader(list: file, bytesMax: Self.bytesMax).forEachLine { line, number in
+                hasLines = true
+                do throws(BlockList.Failure) {
+                    if let pattern = try Self.pattern(in: line) { found.append(pattern) }
+                    if found.count > Self.patternsMax {
+                        problem = "\(path) has more than \(HumanText.count(Self.patternsMax, "pattern"))"
+                    }
+                } catch {
+                    problem = "\(path), line \(number): \(error)"
+                }
+                return problem == nil
+            }
+        } catch {
+            throw BlockList.Failure(description: "\(path): \(error.reason)")
+        }
+        if let problem { throw BlockList.Failure(description: problem) }
+        patterns = URLPatterns(found)
+        self.hasLines = hasLines
+    }
+
+    var isEmpty: Bool { patterns.isEmpty }
+
+    /// Nil for an empty line or a comment.
+    private static func pattern(in line: ArraySlice<UInt8>) throws(BlockList.Failure) -> TextPattern? {
+        let text = TextFile.lines(of: Array(line)).first.map { String($0.withoutComment) } ?? ""
+        guard !text.isEmpty, !text.hasPrefix("#") else { return nil }
+        do throws(ExtractionError) {
+            return try TextPattern(text)
+        } catch {
+            throw BlockList.Failure(description: HumanText.printable(String("\(error)".prefix(300))))
+        }
+    }
+}

@@ -1,0 +1,72 @@
+import MocraFastPath
+import Synchronization
+
+/// Applies a run's block lists and pattern files to its lanes whenever they change.
+final class ListWatch: Feature {
+    private let plan: RunPlan
+    private let task: Mutex<Task<Void, Never>?> = Mutex(nil)
+
+    init?(_ context: RunContext) {
+        guard context.plan.blockLists != nil || context.plan.filter.hasLists else { return nil }
+        plan = context.plan
+    }
+
+    func addStages(to pipeline: Pipeline) {}
+
+    func start(_ lanes: [CrawlLane], _ context: RunContext) {
+        let (plan, storage) = (plan, context.storage)
+        @Sendable func record() { storage.putMeta(FilledLists.key, FilledLists(plan).row, host: "") }
+        record()
+        let watch = Task.detached {
+            let (blocks, patterns) = (plan.blockLists, plan.filter.lists)
+            var (blocksVersion, patternsVersion) = (0, 0)
+            while (try? await Task.sleep(for: .milliseconds(250))) != nil {
+                await BlockingPool.disk.run {
+                    blocks?.refresh()
+                    for lists in patterns { lists.refresh() }
+                }
+                if let blocks, case let latest = blocks.version, latest != blocksVersion {
+                    blocksVersion = latest
+                    record()
+                    for lane in lanes { lane.post(.blockLists(blocks.current)) }
+                }
+                if case let latest = patterns.reduce(0, { $0 + $1.version }), latest != patternsVersion {
+                    patternsVersion = latest
+                    record()
+                    for lane in lanes { lane.post(.patternsChanged) }
+                }
+            }
+        }
+        task.withLock { $0 = watch }
+    }
+
+    func stop() async {
+        guard let watch = task.withLock({ $0.take() }) else { return }
+        watch.cancel()
+        await watch.value
+    }
+
+    func report(to progress: inout RunProgress) {
+        if let skipped = plan.blockLists?.skippedRules, !skipped.isEmpty {
+            progress.counters.warnings.add(
+                CrawlWarning(
+                    code: "block_rules_skipped", cause: skipped.joined(separator: "; "),
+                    remedy: "use --exclude for paths, and delete a domain's block to allow it"))
+        }
+        let failures =
+            (plan.blockLists?.failures ?? []).map { ("block_list_unreadable", $0) }
+            + plan.filter.lists.flatMap(\.failures).map { ("pattern_list_unreadable", $0) }
+        for (code, failure) in failures {
+            progress.counters.warnings.add(
+                CrawlWarning(
+                    code: code, cause: "\(failure); the list's earlier entries still apply",
+                    remedy: "correct the file"))
+        }
+        for path in FilledLists(plan).blankPaths {
+            progress.counters.warnings.add(
+                CrawlWarning(
+                    code: "list_empty", example: path, cause: "a block list or pattern file is empty",
+                    remedy: "restore it, or write a comment line into it if it is meant to have no entries"))
+        }
+    }
+}
