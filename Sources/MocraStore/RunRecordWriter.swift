@@ -36,6 +36,8 @@ package final class RunRecordWriter: Sendable {
     private let onFileError: @Sendable (StoreError) -> Void
     private let thread = NamedThread(name: "mocra-records")
     private let requests = Mutex<[Request]>([])
+    /// The runs whose removal is being committed. An earlier write must not publish their files again.
+    private let removing: Mutex<Set<String>> = Mutex([])
     private let lastLink = Mutex<String?>(nil)
 
     /// Holds the directories of removed runs until they are deleted. It is in `runs`, because a rename cannot
@@ -173,6 +175,7 @@ package final class RunRecordWriter: Sendable {
                 prepared.record = try encode()
                 prepared.needsSync = try RunDirectory(of: id, in: dataDirectory).make()
             case .remove(let id, let keepsFiles):
+                removing.withLock { _ = $0.insert(id) }
                 prepared.prefix = try store.prefix(of: id)
                 let run = RunDirectory(of: id, in: dataDirectory)
                 for path in keepsFiles ? [run.recordPath, run.storePath] : [run.path] {
@@ -189,7 +192,10 @@ package final class RunRecordWriter: Sendable {
     }
 
     private func finish(_ prepared: Prepared, _ error: StoreError?) {
-        if error == nil, case .write(let id, _, publishes: true) = prepared.request.change {
+        if case .remove(let id, _) = prepared.request.change { removing.withLock { _ = $0.remove(id) } }
+        if error == nil, case .write(let id, _, publishes: true) = prepared.request.change,
+            !removing.withLock({ $0.contains(id) })
+        {
             let run = RunDirectory(of: id, in: dataDirectory)
             do throws(StoreError) {
                 if try run.publish(prepared.record, linkTarget: linkTarget, like: lastLink.withLock { $0 }) {

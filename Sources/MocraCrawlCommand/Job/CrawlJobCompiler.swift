@@ -215,6 +215,7 @@ package struct CrawlJobCompiler: JobCompiler {
         changes.plan.takeSeeds(of: list)
         try changes.plan.checkResumingList(before.plan)
         try check(changes.merged(over: CrawlJob(plan: before.plan)), in: place)
+        try StoreDirectory(place.lists).make()
         // Other members have copies under the earlier names.
         try Self.copyLists(of: &changes.plan, sources, suffix: "-\(UInt32.random(in: 0 ... .max))")
         var job = changes.merged(over: CrawlJob(plan: before.plan))
