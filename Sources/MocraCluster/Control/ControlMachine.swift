@@ -159,7 +159,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
 
     /// The scope that pauses a run, if any.
     package static func pause(of run: ControlRun, among paused: Set<String>) -> String? {
-        guard !paused.isEmpty, run.isCancelling != true else { return nil }
+        guard !paused.isEmpty, run.isCancelling != true, run.isStopping != true else { return nil }
         return (["namespace"] + run.versions.keys.sorted().map { "module:" + $0 }).first(
             where: paused.contains)
     }

@@ -45,12 +45,14 @@ package struct PageBudgetMachine: Sendable {
         isAwaited = isShort && !isUsed
         guard !bounds.contains(nil) else { return }
         ceilings = bounds.map { $0 ?? 0 }
-        guard !working.isEmpty else { return }
         let reported = round.indices.filter { round[$0] != nil }
         var free = limit - ceilings.reduce(0, +)
+        // After the limit was lowered, the shards may hold more than it allows.
+        let takesBack = isShort || free < 0
+        guard takesBack || !working.isEmpty else { return }
         for (shard, share) in shares(of: working, among: reported) {
             // Pages that a shard gives back are free only once it has confirmed that.
-            let change = max(min(used[shard] + share - ceilings[shard], max(0, free)), isShort ? .min : 0)
+            let change = max(min(used[shard] + share - ceilings[shard], max(0, free)), takesBack ? .min : 0)
             ceilings[shard] += change
             free -= max(0, change)
         }
@@ -62,7 +64,8 @@ package struct PageBudgetMachine: Sendable {
         let held = ceilings.reduce(0, +) - reported.reduce(0) { $0 + ceilings[$1] - used[$1] }
         let left = max(0, limit - held)
         let reserve = left / (4 * ceilings.count)
-        let (share, rest) = (left - reserve * idle.count).quotientAndRemainder(dividingBy: working.count)
+        let (share, rest) = (left - reserve * idle.count).quotientAndRemainder(
+            dividingBy: max(1, working.count))
         return working.enumerated().map { ($1, share + ($0 < rest ? 1 : 0)) } + idle.map { ($0, reserve) }
     }
 }

@@ -31,7 +31,6 @@ extension FrontierMachine {
     private mutating func hostIndex(named host: Substring) -> Int {
         if let known = hosts.indicesByName[host] { return known }
         let index = hosts.create(host)
-        sites.failureBudget?.add(host: host)
         workingSet.register(index, domain: workingSet.weights == nil ? 0 : WebURL.domainKey(ofHost: host))
         cacheIfIdle(index)
         return index
@@ -47,7 +46,9 @@ extension FrontierMachine {
         hosts[host].budget.domain?.restore(domain)
         let delayMs = max(hosts[host].politeness.askedMs, limits.crawlDelayMaxMs)
         let isAsked = now.milliseconds(to: instant) > max(Self.ownBlockMsMax, delayMs)
-        let reason: Bottleneck = isAsked ? .retryAfter : known.pauseMs > 0 ? .backoff : .politeness
+        let ownMs = max(hosts[host].politeness.askedMs, known.crawlDelayMs) + 1_000
+        let cause: Bottleneck = now.milliseconds(to: instant) > ownMs ? .retryAfter : .politeness
+        let reason: Bottleneck = known.pauseMs > 0 && !isAsked ? .backoff : cause
         hosts.restore(host, known, blockedUntil: instant, for: reason)
         if isAsked {
             let failure = FetchFailure(

@@ -176,6 +176,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         notBefore: LoopInstant? = nil
     ) {
         let host = hostIndex(of: candidate.url)
+        if hosts[host].origins.isEmpty { sites.failureBudget?.add(host: candidate.url.host) }
         let origin = hosts[host].originIndex(
             of: candidate.url, obeysRobots: limits.obeysRobots && candidate.obeysRobots)
         let id = table.insert(RequestEntry(candidate, host: host, origin: origin, tries))
@@ -433,6 +434,16 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         reschedule(host)
         let tries = RequestTries(retries: ticket.retries, localRetries: ticket.localRetries)
         return sites.isGroupRefusal(response, from: &hosts[host], tries, at: now)
+    }
+
+    /// As `furtherRobotsRetry`, after a network error of a host that has responded before.
+    mutating func robotsRetry(after failure: FetchFailure, _ ticket: RobotsTicket, startedAt: LoopInstant)
+        -> OriginRobotsMachine.Step?
+    {
+        let host = hostIndex(of: ticket.url)
+        guard failure.isRetryable, !ticket.isRefresh, hosts[host].hasResponded else { return nil }
+        sites.failed(host, &hosts[host], failure, startedAt, isNewPage: false)
+        return furtherRobotsRetry(ticket, at: .now())
     }
 
     /// Another attempt for a robots.txt whose retries are used up, if the failure budget has one.

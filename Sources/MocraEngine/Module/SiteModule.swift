@@ -146,14 +146,17 @@ struct SitePage: Node, SitemapReadingNode {
     @inline(never)
     private func followEntries(of response: borrowing Response, _ output: inout NodeOutput) {
         guard SiteSitemap.isXMLList(response) else {
-            // A large or saved .gz file is not in memory.
-            if response.url.path.hasSuffix(".xml.gz"), response.withBody({ $0.byteCount == 0 }) {
+            // A large or saved file is not in memory, so only its name can tell.
+            let path = response.url.path
+            let isNamedSo =
+                path.contains("sitemap") || path.hasSuffix(".xml")
+                || path.hasSuffix(".gz") && !path.hasSuffix(".tar.gz")
+            if isNamedSo, response.withBody({ $0.byteCount == 0 }) {
                 output.warn(.sitemapSeed(response.url))
             }
             return
         }
-        guard expandsSeeds else { return output.warn(.sitemapSeed(response.url)) }
-        guard !response.robots.nofollow else { return }
+        guard expandsSeeds, !response.robots.nofollow else { return output.warn(.sitemapSeed(response.url)) }
         // Sitemaps have a larger size limit than pages.
         let found =
             response.isTruncated

@@ -41,6 +41,7 @@ struct SitemapReader: Sendable {
 
     /// Whether the file stops in the middle of an entry.
     var isInEntry: Bool { entry != nil }
+    var isInElement: Bool { depth > 0 }
 
     init(_ limits: SitemapLimits) {
         self.limits = limits

@@ -33,8 +33,8 @@ package struct XMLList: Sendable {
     /// The entries without a usable location so far.
     package var skipped: Int { reader.skipped }
 
-    /// Whether the text so far ends within a tag or an entry.
-    package var isCut: Bool { scanner.isInMarkup || reader.isInEntry }
+    /// Whether the text so far ends before its root element does.
+    package var isCut: Bool { scanner.isInMarkup || reader.isInElement }
 
     /// The entries that these bytes complete.
     package mutating func read(_ bytes: [UInt8], isLast: Bool) -> [SitemapEntry] {

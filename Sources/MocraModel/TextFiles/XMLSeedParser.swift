@@ -8,6 +8,7 @@ struct XMLSeedParser: SeedRows {
     private var invalidRows: RowProblems = RowProblems()
     private var isCut: Bool = false
     private var hasSitemaps: Bool = false
+    private var hasOtherFiles: Bool = false
     /// Whether it has sitemaps or feeds, and is read as the inputs of a list.
     private var listsSitemaps: Bool = false
 
@@ -22,8 +23,10 @@ struct XMLSeedParser: SeedRows {
 
     var warnings: [String] {
         let all: [String?] = [
-            isCut ? "the XML ends within an entry, so the file may be incomplete" : nil,
+            isCut ? "the XML ends too early, so the file may be incomplete" : nil,
             list.skipped > 0 ? "entries without a usable URL: \(HumanText.count(list.skipped))" : nil,
+            hasOtherFiles
+                ? "its pages' enclosures and images are no seeds: to save them, crawl its URL" : nil,
             listsSitemaps ? "it lists sitemaps or feeds, which --list fetches without their entries" : nil,
         ]
         return all.compactMap(\.self)
@@ -34,6 +37,7 @@ struct XMLSeedParser: SeedRows {
         locations =
             (Array(locations) + entries.map { $0.location.isEmpty ? $0.files[0].location : $0.location })[...]
         hasSitemaps = hasSitemaps || entries.contains { $0.kind == .sitemap }
+        hasOtherFiles = hasOtherFiles || entries.contains { !$0.location.isEmpty && !$0.files.isEmpty }
         isCut = isLast && list.isCut
     }
 

@@ -24,7 +24,7 @@ struct RunDeletion: Sendable {
         APIRoute(
             method: .delete, pattern: Self.pattern, access: .write, scope: .run,
             text: "Delete a run that has ended, with its queue, log and dead letters. Its outputs stay.",
-            parameters: [.init("force", .boolean, "Also if it has undelivered items, or a node is down.")],
+            parameters: [.init("force", .boolean, "Also if it has undelivered items.")],
             others: [(404, "Run not found."), (409, "The run has not ended, or has undelivered items.")],
             answers: (200, .object([.init("kept", .array(.string))])), handle: delete)
     }
@@ -32,10 +32,8 @@ struct RunDeletion: Sendable {
     private func delete(_ call: APICall) async throws -> APIResponse {
         let id = try call.runID()
         if call.isFromPeer {
-            let account = call.query["account"]
-            let keepsFiles = call.query["keeps_files"] == "true"
-            guard let account else { return try .json(try await undelivered(of: id)) }
-            return try .json(try await remove(id, of: account, keepsFiles: keepsFiles))
+            guard let account = call.query["account"] else { return try .json(try await undelivered(of: id)) }
+            return try .json(try await remove(id, of: account))
         }
         let known = try node.cluster?.control.known(id).record
         guard let record = known == nil ? try await manager.record(id) : known else {
@@ -47,24 +45,22 @@ struct RunDeletion: Sendable {
         }
         var forPeers = call
         forPeers.query = [:]
-        if try !RunRoutes.isForced(call) { try await refuseUndelivered(id, forPeers) }
+        try await check(id, forPeers, isForced: try RunRoutes.isForced(call))
         if let control = node.cluster?.control {
             try control.require(CommandVersion.steering, for: "deletions of runs")
             guard try await control.client.send(.erase(runs: [id])) == .done else {
                 throw Self.unfinished(id)
             }
         }
-        // Nothing is known of the sinks of a job whose outputs the node no longer allows.
-        let sinks = manager.factory.sinks(of: record)
-        let keepsFiles = sinks.isEmpty || sinks.contains { !$0.sink.uploads }
-        forPeers.query = ["account": record.account, "keeps_files": "\(keepsFiles)"]
+        forPeers.query = ["account": record.account]
         let others = try await node.cluster?.peers.ask(.delete, Self.pattern, forPeers) ?? []
-        let own = try await remove(id, of: record.account, keepsFiles: keepsFiles)
+        let own = try await remove(id, of: record.account)
         manager.log.info("run \(id) deleted")
         return try .json(["kept": own.kept + others.flatMap { Self.remains(in: $0)?.kept ?? [] }])
     }
 
-    private func refuseUndelivered(_ id: String, _ call: APICall) async throws {
+    /// Every node must take part, because retention would remove the files of one that has missed it.
+    private func check(_ id: String, _ call: APICall, isForced: Bool) async throws {
         var all = [try await undelivered(of: id)]
         if let cluster = node.cluster {
             let replies = try await cluster.peers.ask(.delete, Self.pattern, call)
@@ -76,7 +72,7 @@ struct RunDeletion: Sendable {
         }
         let counts = [("item", all.reduce(0) { $0 + $1.items }), ("part", all.reduce(0) { $0 + $1.parts })]
         let lacking = counts.filter { $0.1 > 0 }.map { HumanText.count($1, $0) }
-        guard !lacking.isEmpty else { return }
+        guard !lacking.isEmpty, !isForced else { return }
         throw APIError(
             409, "undelivered", "the outputs of run \(id) lack \(lacking.joined(separator: " and "))",
             hint: "resume the run to deliver them, or give them up with --force")
@@ -100,11 +96,14 @@ struct RunDeletion: Sendable {
     }
 
     /// The shards drop their rows by themselves, once the cluster has forgotten the run.
-    private func remove(_ id: String, of account: String, keepsFiles: Bool) async throws -> Remains {
+    private func remove(_ id: String, of account: String) async throws -> Remains {
         var record = RunRecord(id: id, modules: [], origin: .api, createdAt: .now())
         record.account = account
         let directory = manager.files.directory(of: id)
-        let isKept = keepsFiles && FileManager.default.fileExists(atPath: directory)
+        let names =
+            FileManager.default.fileExists(atPath: directory)
+            ? try FileManager.default.contentsOfDirectory(atPath: directory) : []
+        let isKept = names.contains { !Self.isState($0) }
         // An erasure of the account must still find the directory.
         if isKept { try RunOwners(files: manager.files).record(record) }
         try await Self.forget(id, keepsFiles: isKept, on: manager)
@@ -116,6 +115,12 @@ struct RunDeletion: Sendable {
         }
         let place = node.cluster == nil ? "runs/\(id)" : "runs/\(id) on node \(manager.setup.nodeID)"
         return Remains(kept: isKept ? [place] : [])
+    }
+
+    /// Whether an entry of a run's directory is known to hold no output.
+    private static func isState(_ name: String) -> Bool {
+        ["run.json", "store", "account", "sharded", "uploaded"].contains(name)
+            || name.hasPrefix(SinkContext.spoolPrefix) || name.hasSuffix(SharedSinks.positionSuffix)
     }
 
     private static func forget(_ id: String, keepsFiles: Bool, on manager: isolated RunManager) throws {

@@ -132,8 +132,10 @@ actor OpenShard {
             part.end = nil
             part.session?.value.stop(.pause)
         }
-        let isPaused =
+        let hasPause =
             ControlMachine.pause(of: run, among: paused) != nil || context.isPaused.load(ordering: .relaxed)
+        // A run that is stopping fetches nothing, and delivers its items even during a pause.
+        let isPaused = run.isStopping == true ? !part.closes : hasPause
         if let session = part.session?.value {
             if isPaused { session.stop(.pause) }
             // An engine that has not resumed its work yet would leave its items undelivered.
@@ -353,7 +355,8 @@ actor OpenShard {
             observation: observe(part), isRunning: part.session != nil,
             totals: poll.wantsTotals == false ? nil : part.session?.value.totals ?? part.totals,
             storedLetters: storedLetters,
-            spending: part.session?.value.part.spending,
+            // An engine from before a change may still have a ceiling of the earlier limit.
+            spending: part.session?.value.resumes == part.resumes ? part.session?.value.part.spending : nil,
             end: part.end ?? refusal.map { PartEnd(state: .failed, reason: "shard \(index): \($0)") },
             problem: part.problem ?? part.refusals.values.min() ?? pause, changedModules: part.changedModules,
             blockDigest: part.session?.value.part.blockDigest,

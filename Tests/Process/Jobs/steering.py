@@ -75,6 +75,29 @@ def test_a_job_is_stopped_changed_and_deleted_while_another_goes_on(lab, place):
     wait_until("the other run alone", lambda: [each["id"] for each in node.runs()] == [other])
 
 
+@pytest.mark.variants
+def test_a_sharded_job_obeys_a_lowered_limit_and_stops_during_a_pause(lab):
+    web, fleet = Web(lab, hosts=1, pages=500), Fleet(lab, size=1, shards=2)
+    node, run = fleet.nodes[0], start(fleet, web.url(), "--delay", "100", "--max-pages", "100000")
+    wait_until("some pages", lambda: len(web.log) > 3)
+    assert summary(fleet.submit("--attach", run, "--max-pages", "60", "--json"), 4)["pages"] == 60
+    start(fleet, "--attach", run, "--max-pages", "100000")
+    wait_until("more pages", lambda: len(web.log) > 63)
+    node.cli("pause", "module:job")
+    assert "stopped" in node.cli("runs", run, "--stop").stderr
+    assert len(fleet.rows(run)) == len(web.log) < 500
+
+
+def test_a_deletion_leaves_the_files_of_a_sink_that_the_node_no_longer_has(lab):
+    web, fleet = Web(lab, hosts=1, pages=3), Fleet(lab)
+    node, run = fleet.nodes[0], run_of(fleet.submit(web.url()))
+    node.stop()
+    node.configure({"sinks": [{"type": "jsonl", "name": "other", "path": "/dev/null"}]})
+    node.start()
+    wait_until("the deletion", lambda: node.cli("runs", run, "--delete"))
+    assert len(fleet.rows(run)) == 3
+
+
 def test_a_key_steers_only_its_own_jobs_within_the_nodes_policy(lab):
     (seen, url), fleet = calendars(lab), Fleet(lab, {"politeness": {"delay_ms": 50}})
     node = fleet.nodes[0]

@@ -17,7 +17,7 @@ package struct PatternList: WatchedList {
         do throws(TextFileError) {
             try file.decryptIfSealed()
             try TextReader(list: file, bytesMax: Self.bytesMax).forEachLine { line, number in
-                hasLines = true
+                if !line.allSatisfy(ASCII.isWhitespace) { hasLines = true }
                 do throws(BlockList.Failure) {
                     if let pattern = try Self.pattern(in: line) { found.append(pattern) }
                     if found.count > Self.patternsMax {

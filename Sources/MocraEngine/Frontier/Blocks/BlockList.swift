@@ -29,7 +29,7 @@ package struct BlockList: Sendable {
         do throws(TextFileError) {
             try file.decryptIfSealed()
             try TextReader(list: file, bytesMax: .max).forEachLine { line, number in
-                hasLines = true
+                if !line.allSatisfy(ASCII.isWhitespace) { hasLines = true }
                 switch BlockListLine(line) {
                 case .domains(let names):
                     if !names.allSatisfy({ add(domain: $0) }) { malformed = quote(line, number) }

@@ -211,7 +211,9 @@ struct HostMachine: Sendable {
     /// Why it cannot start its next request; nil if it has no work. Complexity: O(origins).
     var wait: HostWait? {
         let hasNext = waitingCount > delayed.count || !tickets.isEmpty
-        guard hasNext || delayed.count > 0 || politeness.active > 0 else { return nil }
+        guard hasNext || delayed.count > 0 || politeness.active > 0, !awaitsRedirectedRobots else {
+            return nil
+        }
         let then: Bottleneck = trouble != nil ? .backoff : address.isWaiting ? .addressConcurrency : .sites
         var wait = HostWait(then: then)
         wait.add(moduleTurnAt, .moduleRate)
@@ -224,6 +226,15 @@ struct HostMachine: Sendable {
             wait.add(retry, .backoff)
         }
         return wait
+    }
+
+    /// Whether all its URLs wait for a robots.txt that another host may be holding up.
+    private var awaitsRedirectedRobots: Bool {
+        guard hasResponded, trouble == nil, politeness.active == 0, tickets.isEmpty, delayed.count == 0 else {
+            return false
+        }
+        return origins.allSatisfy { if case .fetching = $0.robots { true } else { $0.queue.first == nil } }
+            && isFetching
     }
 
     /// Its memory without its requests, and with its entries in the lane's tables.

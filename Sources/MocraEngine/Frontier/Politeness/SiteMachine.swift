@@ -63,6 +63,10 @@ struct SiteMachine: Sendable {
     ) {
         host.hasResponded = true
         if response.isAnswer {
+            // A slow success can arrive after the Retry-After of a later request.
+            guard host.politeness.blockReason != .retryAfter || !host.politeness.isBlocked(at: now) else {
+                return
+            }
             host.trouble = nil
             failureBudget?.busy(until: host.politeness.delayEnd(after: now))
         } else {

@@ -434,8 +434,9 @@ final class Outbox: Sendable {
             return entries
         }
         let known = state.withLock { $0.lines[index].uploadedSequence }
-        let last = if let known { known } else { await marks.lastUploadedRow(of: names[index], in: sink) }
-        return state.withLock { $0.lines[index].dropItems(of: entries, through: last) }
+        let last =
+            if let known { (known, true) } else { await marks.lastUploadedRow(of: names[index], in: sink) }
+        return state.withLock { $0.lines[index].dropItems(of: entries, through: last.0, isCertain: last.1) }
     }
 
     /// If the sink is the `follower`, waits for the other sinks.

@@ -40,7 +40,10 @@ struct OutboxLine {
     }
 
     /// Empties the entries up to a row that an earlier engine has uploaded.
-    mutating func dropItems(of taken: [OutboxEntry], through sequence: UInt64) -> [OutboxEntry] {
+    mutating func dropItems(of taken: [OutboxEntry], through sequence: UInt64, isCertain: Bool)
+        -> [OutboxEntry]
+    {
+        if !isCertain { mayRepeat = true }
         uploadedSequence = sequence
         return taken.map { entry in
             guard entry.sequence <= sequence, !entry.items.isEmpty else { return entry }

@@ -26,13 +26,20 @@ final class PartMarks: Sendable {
     }
 
     /// The last row that an earlier engine has got into the bucket, or 0. Parts are uploaded in order, so the
-    /// rows before it are there too.
-    func lastUploadedRow(of name: String, in sink: any ItemUploadingSink) async -> UInt64 {
+    /// rows before it are there too. `isCertain` is false if a later part could not be looked up.
+    func lastUploadedRow(of name: String, in sink: any ItemUploadingSink) async -> (
+        row: UInt64, isCertain: Bool
+    ) {
+        var isCertain = true
         for (part, sequence) in marks.withLock({ $0[name] ?? [:] }).sorted(by: { $0.value > $1.value }) {
-            // A part that cannot be seen is delivered again.
-            if (try? await sink.isUploaded(part)) == true { return sequence }
+            do throws(SinkError) {
+                if try await sink.isUploaded(part) { return (sequence, isCertain) }
+            } catch {
+                // A cancelled engine delivers nothing.
+                isCertain = isCertain && Task.isCancelled
+            }
         }
-        return 0
+        return (0, isCertain)
     }
 
     func put(_ sequence: UInt64, in part: String, of name: String, _ batch: inout StoreBatch) {

@@ -79,6 +79,11 @@ struct RobotsFetcher: Sendable {
         }
     }
 
+    /// Whether a failing robots.txt gets a minute after the other hosts have finished.
+    private func waitsAtEnd(on lane: isolated CrawlLane) -> Bool {
+        lane.frontier.sites.failureBudget?.applies == true && !context.modules.contains(where: \.checksLinks)
+    }
+
     /// Whether the run can afford to wait for a failing robots.txt. A shard without other work asks the other
     /// shards, once the retry policy has no attempt left.
     private func canWait(after status: Int, _ ticket: RobotsTicket, on lane: isolated CrawlLane) async -> Bool
@@ -86,7 +91,7 @@ struct RobotsFetcher: Sendable {
         guard status >= 500 || status == 429, let budget = lane.frontier.sites.failureBudget else {
             return false
         }
-        if budget.applies || budget.hasOtherWork(at: .now()) { return true }
+        if waitsAtEnd(on: lane) || budget.hasOtherWork(at: .now()) { return true }
         guard let calls = context.shardCalls,
             ticket.retries >= max(1, context.plan.configuration.crawler.requestMaxRetries)
         else { return false }
@@ -159,11 +164,14 @@ struct RobotsFetcher: Sendable {
         if case .outage = finding {
             return lane.send(.ticket(ticket, notBefore: Reachability.retryTime()), to: lane)
         }
-        let step: OriginRobotsMachine.Step
+        var step: OriginRobotsMachine.Step
         if case .onlyHTTP = finding {
             step = .failed(FetchFailure(error))
         } else {
             step = nextStep(ticket, FetchFailure(error), finding.provisional, on: lane)
+            if case .failed(let failure) = step, waitsAtEnd(on: lane) {
+                step = lane.frontier.robotsRetry(after: failure, ticket, startedAt: startedAt) ?? step
+            }
         }
         warn(of: step, ticket, reason: error.message, on: lane)
         perform(step, ticket, Found(), on: lane)

@@ -11,9 +11,7 @@ final class LinkCheckStage: Feature, HeaderStage, ResponseStage {
 
     init?(_ context: RunContext) {
         self.context = context
-        checksLinks = context.modules.map { module in
-            module.nodes[module.isList ? module.nodes.count - 1 : 0].rules?.reach == .beyondScope
-        }
+        checksLinks = context.modules.map(\.checksLinks)
         guard checksLinks.contains(true) else { return nil }
     }
 
@@ -55,4 +53,8 @@ final class LinkCheckStage: Feature, HeaderStage, ResponseStage {
         attempt.decision = .status(isDeadLetter: false)
         return .next
     }
+}
+
+extension CompiledModule {
+    var checksLinks: Bool { (isList ? nodes.last : nodes.first)?.rules?.reach == .beyondScope }
 }

@@ -17,19 +17,21 @@ final class OneHopStage: Feature, SendStage, VerdictStage {
 
     /// The module's own credentials go only to the origins of its seeds anyway.
     func send(_ request: inout FetchRequest, for attempt: Attempt?) {
-        if let attempt, isOutside(attempt) { request.headers.removeAll(where: \.isCookie) }
+        if let attempt, isBeyondScope(attempt) { request.headers.removeAll(where: \.isCookie) }
     }
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
-        guard attempt.output.hasRequests, isOutside(attempt) else { return verdict }
+        guard attempt.output.hasRequests, attempt.page.nodeIndex == 0, isBeyondScope(attempt) else {
+            return verdict
+        }
         // Assets are part of the page.
         let assets = attempt.output.listedRequests.filter { $0.node == SiteAsset.key }
         attempt.output = attempt.output.replacing(requests: assets, keepsLinks: false)
         return verdict
     }
 
-    private func isOutside(_ attempt: Attempt) -> Bool {
-        attempt.page.nodeIndex == 0 && !attempt.page.isStart && context.modules[attempt.module].isSiteCrawl
+    private func isBeyondScope(_ attempt: Attempt) -> Bool {
+        !attempt.page.isStart && context.modules[attempt.module].isSiteCrawl
             && !context.isInScope(attempt.url, module: attempt.module, isSeed: true)
     }
 }
