@@ -1,9 +1,10 @@
 """How long a job waits for failing hosts, and what it says about them."""
 
 import json
+import time
 
 import pytest
-from Reachability.network import FAST, Reply, Site, rows, run, write_list
+from Reachability.network import FAST, Reply, Site, redirect, rows, run, write_list
 
 pytestmark = pytest.mark.reachability
 
@@ -24,6 +25,47 @@ def test_a_site_in_maintenance_ends_a_list_and_is_not_asked_again_in_that_hour(l
     asked = len(down.requests)
     run(lab, "crawl", "--resume", "state", "--retry-failed", "--max-time", "3", code=4)
     assert len(down.requests) == asked, down.requests
+
+
+def test_a_redirect_or_a_slow_success_does_not_hide_a_long_retry_after(lab):
+    up, down = Site(lab, {"/": Reply("up")}), Site(lab, {"/robots.txt": CLOSED}, "127.0.3.1")
+    moved = Site(lab, {"/robots.txt": redirect(down.url + "/robots.txt")}, "127.0.3.2")
+    busy = Site(lab, {"/slow": Reply("slow"), "/1": CLOSED, "/2": CLOSED}, "127.0.3.3")
+    busy.observers.append(lambda request: time.sleep(1 if request.path == "/slow" else 0))
+    inputs = write_list(lab, [up.url, moved.url, *(busy.url + path for path in busy.pages)])
+    flags = ["--concurrency", "2", "--max-time", "50", "--json"]
+    summary = json.loads(run(lab, "crawl", "--from", inputs, *LIST, *flags).stdout)
+    assert summary["outcome"] == "completed" and len(rows(lab)) == 5
+
+
+def test_a_site_whose_robots_txt_is_on_another_host_is_still_the_only_one(lab):
+    cdn = Site(lab, {"/robots.txt": Reply("", "text/plain")}, "127.0.3.1")
+    site = Site(lab, {"/robots.txt": redirect(cdn.url + "/robots.txt"), "/": CLOSED})
+    done = run(lab, "crawl", site.url, *FAST, "-o", "rows.jsonl", "--max-time", "9", code=4)
+    assert "hosts_abandoned" not in done.stderr
+
+
+@pytest.mark.slow
+def test_a_site_that_is_being_deployed_gets_its_minute(lab):
+    up, site = Site(lab, {"/": Reply("up")}), Site(lab, {"/robots.txt": Reply(status=502)}, "127.0.3.1")
+    until = time.monotonic() + 30
+
+    def deploy(_):
+        if time.monotonic() > until:
+            site.pages = {"/": Reply("back")}
+        elif site.requests:
+            raise ConnectionResetError
+
+    site.observers.append(deploy)
+    run(lab, "crawl", "--from", write_list(lab, [up.url, site.url]), *LIST)
+    assert [row["status"] for row in rows(lab)] == [200, 200]
+
+
+def test_a_link_check_does_not_wait_for_a_failing_robots_txt(lab):
+    broken = Site(lab, {"/robots.txt": Reply(status=503)}, "127.0.3.1")
+    site = Site(lab, {"/": Reply(f'<a href="{broken.url}/page">link</a>')})
+    flags = ["--check-links", "-o", "rows.jsonl", "--max-time", "50", "--json"]
+    assert json.loads(run(lab, "crawl", site.url, *FAST, *flags).stdout)["outcome"] == "completed"
 
 
 def test_a_row_tells_a_prohibition_from_a_robots_txt_that_fails(lab):

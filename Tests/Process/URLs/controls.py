@@ -36,6 +36,9 @@ def test_one_hop_fetches_linked_pages_without_credentials_and_goes_no_further(la
     items, _ = crawl(lab, site, "--one-hop", "--include", "/docs/", "--exclude", "excluded", storage, *flags)
     assert set(items) == {"/", "/docs/in", other.url + "/moved", other.url + "/page"}
     assert not [value for value in received if "SECRET" in value]
+    other.pages["/page"] = Reply('<img src="/image.png"><a href="/further">link</a>')
+    assert other.url + "/image.png" in crawl(lab, site, "--one-hop", "--assets", storage, *flags)[0]
+    assert not [value for value in received if "SECRET" in value]
     assert other.url + "/further" not in crawl(lab, site, "--one-hop", storage)[0]
     assert "/docs/back" not in site.paths
 
@@ -82,8 +85,9 @@ def test_an_emptied_list_lifts_nothing_at_a_resume_and_warns_at_a_start(lab, fla
     flags = (flag, "list.txt", "--allow-host", "127.0.0.2", "--state", "state")
     file.write_text(entry)
     crawl(lab, site, *flags)
-    file.write_text("")
-    assert "list.txt had entries" in run(lab, "crawl", "--resume", "state", code=2).stderr
+    for blank in ("", " \n"):
+        file.write_text(blank)
+        assert "list.txt had entries" in run(lab, "crawl", "--resume", "state", code=2).stderr
     assert other.paths == []
     file.write_text("# None\n")
     run(lab, "crawl", "--resume", "state")

@@ -113,6 +113,15 @@ def test_a_crawl_that_reads_the_seed_itself_gets_a_hint(lab: Lab) -> None:
         assert site.paths == ["/robots.txt", "/"]
 
 
+def test_a_sitemap_seed_that_is_saved_or_nofollow_gets_a_warning(lab: Lab) -> None:
+    text = listing("urlset", "url", ["/page"])
+    site = Site(lab, {"/": Reply(text, XML, headers={"X-Robots-Tag": "nofollow"})})
+    assert "sitemap_seed" in warnings(crawl(lab, site)[1])
+    site.pages["/all.gz"] = Reply(gzip.compress(text.encode()), "application/gzip")
+    done = run(lab, "crawl", site.url + "/all.gz", *FAST, "--save", "files", "-o", "items.jsonl", "--json")
+    assert "sitemap_seed" in warnings(json.loads(done.stdout))
+
+
 def test_save_takes_enclosures_and_images_of_the_chosen_types_from_any_host(lab: Lab) -> None:
     kinds = {"/1.mp3": "audio/mpeg", "/2.mp4": "video/mp4", "/3.png": "image/png"}
     store = Site(lab, {path: Reply(path, kind) for path, kind in kinds.items()}, "127.0.0.2")
@@ -159,6 +168,9 @@ def test_from_names_what_it_cannot_read(lab: Lab) -> None:
     assert "first 10,000 rows" in seeds(lab, json.dumps(["-"] * 20_000), code=2)[1]
     assert "download the list" in run(lab, "crawl", "--from", "http://127.0.0.1:9/list", code=2).stderr
     site = Site(lab, {"/": links()})
+    cut = f"<rss><channel><item><link>{site.url}</link><enclosure url='{site.url}/1.mp3'/></item>"
+    said = seeds(lab, cut, "--allow-private")[1]
+    assert "ends too early" in said and "enclosures" in said
     assert "contains no URLs" in seeds(lab, "url,name\n", site.url, "--allow-private")[1]
 
 
