@@ -1,5 +1,7 @@
 import Testing
 
+@testable import MocraEngine
+
 @Suite("The pace at simulated sites")
 struct SitePaceTests {
     @Test(arguments: [(100, 5), (500, 1)])
