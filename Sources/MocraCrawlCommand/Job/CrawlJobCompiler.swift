@@ -220,14 +220,17 @@ package struct CrawlJobCompiler: JobCompiler {
         try Self.copyLists(of: &changes.plan, sources, suffix: "-\(UInt32.random(in: 0 ... .max))")
         var job = changes.merged(over: CrawlJob(plan: before.plan))
         if place.keepsTimeLimit { job.maxTime = job.maxTime ?? before.maxTime }
-        let seedFiles = try job.plan.openSeedFiles(adding: &list, in: place.lists).map(\.record.fileName)
+        // This node may not have copied the earlier lists yet.
+        let added = try changes.plan.openSeedFiles(adding: &list, in: place.lists).map(\.record)
+        let known = job.plan.seedFiles ?? []
+        if !added.isEmpty { job.plan.seedFiles = known + added.filter { !known.contains($0) } }
         if list.takeRanks() != nil { Terminal.printError("warning: the list's ranks are ignored") }
         if let wider = job.plan.wider(than: before.plan) {
             Terminal.printError("\(wider) brings back no URL that the run has skipped")
         }
         var changed = earlier
         changed.plan = try Stored(job).encoded()
-        changed.files = earlier.files.adding(seedFiles + changes.plan.watchedPaths)
+        changed.files = earlier.files.adding(added.map(\.fileName) + changes.plan.watchedPaths)
         if hasSeeds { changed.seedRevision = (earlier.seedRevision ?? 0) + 1 }
         return changed
     }
