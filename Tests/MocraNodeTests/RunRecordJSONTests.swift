@@ -36,6 +36,10 @@ struct RunRecordJSONTests {
         record.job = StoredJob(plan: "{}", files: ["ranks"], domains: ["a.test"])
         record.figures.wireBytes = 5
         record.figures.duplicates = 6
+        record.isStopped = true
+        record.usedMs = 7
+        record.figures.bottleneck = "cpu"
+        record.figures.activity = RunActivity(NodePulse.Run(modules: "m", account: "", sinkNames: []))
         return record
     }
 

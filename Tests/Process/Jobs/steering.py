@@ -92,7 +92,7 @@ def test_a_deletion_leaves_the_files_of_a_sink_that_the_node_no_longer_has(lab):
     web, fleet = Web(lab, hosts=1, pages=3), Fleet(lab)
     node, run = fleet.nodes[0], run_of(fleet.submit(web.url()))
     node.stop()
-    node.configure({"sinks": [{"type": "jsonl", "name": "other", "path": str(lab.directory / "{run}.jsonl")}]})
+    node.configure({"sinks": [{"type": "jsonl", "path": lab.directory / "{run}.jsonl"}]})
     node.start()
     wait_until("the deletion", lambda: node.cli("runs", run, "--delete"))
     assert len(fleet.rows(run)) == 3
