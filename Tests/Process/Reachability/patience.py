@@ -72,7 +72,7 @@ def test_a_row_tells_a_prohibition_from_a_robots_txt_that_fails(lab):
     strict = Site(lab, {"/robots.txt": Reply("User-agent: *\nDisallow: /", "text/plain")})
     broken = Site(lab, {"/robots.txt": Reply(status=522)}, "127.0.3.1")
     inputs = write_list(lab, [strict.url + "/", broken.url + "/"])
-    run(lab, "crawl", "--from", inputs, *LIST, "-q", "--set", "crawler.request_max_retries=0")
+    run(lab, "crawl", "--from", inputs, *LIST, "-q", "--set", "crawler.request_max_retries=0", code=1)
     forbidden, failed = sorted(rows(lab), key=lambda row: row["input_line"])
     assert forbidden["error"] == "robots", forbidden
     assert failed["error"] == "http_5xx" and "robots.txt" in failed["message"], failed

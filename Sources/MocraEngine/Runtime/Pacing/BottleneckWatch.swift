@@ -30,7 +30,9 @@ final class BottleneckWatch {
     /// - Parameter hosts: What the lane's hosts have waited for since the last call.
     func sample(hosts: Bottleneck?, on lane: isolated CrawlLane) {
         alarm.fired()
-        let hasWork = !lane.isStopping && lane.frontier.ledger.queued + lane.frontier.ledger.leased > 0
+        let urls = lane.frontier.ledger.queued + lane.frontier.ledger.leased
+        // A lane without URLs can have a robots.txt that another lane's host has redirected to.
+        let hasWork = !lane.isStopping && (urls > 0 || lane.frontier.robotsQueue.first != nil)
         samples.record(hasWork ? reason(hosts: hosts, on: lane) : nil)
         lane.frontier.workingSet.sample(isLimitedByCPU: samples.current == .cpu || samples.current == .store)
         if hasWork { beginInterval() }
