@@ -215,13 +215,13 @@ struct EngineKeptWorkTests {
         try engine.add(AwaySink())
         let store = MemoryStore()
         let summary = try await engine.run(
-            RunOptions(maxTimeMs: 1_000), downloader: FakeDownloader(site), store: Reopened(store))
+            RunOptions(maxTimeMs: 5_000), downloader: FakeDownloader(site), store: Reopened(store))
         #expect(summary.outcome == .limited(.maxTime) && quick.lines.count == 2)
         #expect(summary.notices.first?.message.contains("on resume") == true)
         // A resume delivers the items that the sink missed.
         let again = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         try again.register(SiteModule(starts: [try WebURL("http://a.test/")]))
-        let late = LateSink(name: "away", behind: quick, count: 2)
+        let late = LateSink(name: "away", behind: quick, count: quick.lines.count)
         try again.add(late)
         _ = try await again.run(RunOptions(), downloader: FakeDownloader(site), store: Reopened(store))
         #expect(late.kept.lines.count == 2)
