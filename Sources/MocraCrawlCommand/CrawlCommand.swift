@@ -120,9 +120,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         let suffixes = try state?.chooseSuffixList(isResumed: goesOn)
         plan = plan.datingOutputs()
         if try plan.tracksChanges() { plan.hasHistory = true }
-        guard !plan.starts.isEmpty || plan.module != nil else {
-            throw ExitError(ExitError.wrongUse, noSeeds)
-        }
+        if plan.starts.isEmpty, plan.module == nil { throw ExitError(ExitError.wrongUse, noSeeds) }
         try check(plan)
         if !goesOn, state != nil, plan.hasHistory != true { try plan.chooseRowIDs() }
         let added = try state?.adoptAddedSeeds(into: &plan, isResumed: goesOn, isFresh: storage.fresh)

@@ -138,7 +138,7 @@ struct FrontierMachineTests {
         frontier.machine.fetchEnded(first, sentAt: nil)
     }
 
-    @Test func `after a timeout, the politeness delay counts from when the request was sent`() throws {
+    @Test func `after a timeout, a host is paused for twice its delay and no longer`() throws {
         var frontier = VirtualFrontier()
         for page in 1...2 { try frontier.discover("http://a.test/\(page)") }
         let (first, _) = try frontier.fetch()
@@ -146,6 +146,8 @@ struct FrontierMachineTests {
         frontier.advance(ms: 30_000)
         let timeout = FetchFailure(kind: .timeoutTotal, message: "", isRetryable: true)
         frontier.machine.fetchEnded(first, sentAt: frontier.now, HostReport(timeout, at: frontier.now))
+        #expect(frontier.isWaiting(frontier.next(), ms: 2_000))
+        frontier.advance(ms: 2_000)
         #expect(try frontier.fetch().1 == "http://a.test/2")
     }
 

@@ -99,22 +99,20 @@ package struct ControlMachine: Codable, Sendable, Equatable {
                 cron: cron, sinceMs: sinceMs, lastMs: sinceMs, run: schedules[module]?.run)
         case .fire(let module, let timeMs, let run):
             return fire(module, timeMs: timeMs, run)
-        case .shards(let change):
-            return perform(change)
-        case .setBusyRuns(let member, let ids):
-            nodes[member]?.busyRuns = ids
-        case .reopen(let id):
-            return runs[id].map { put($0.isSharded == true ? $0.reopened : nil) } ?? .unknownRun
+        case .shards(let change): return perform(change)
+        case .setBusyRuns(let member, let ids): nodes[member]?.busyRuns = ids
+        case .reopen(let id): return update(id) { $0.isSharded == true ? $0.reopened : nil }
         case .resume(let id, let epoch, let record):
-            guard let run = runs[id] else { return .unknownRun }
-            let isCurrent = !run.isUnfinished && run.epoch == epoch && run.isSharded == true
-            return put(isCurrent ? run.changed(record, .resumes, version: commandVersion) : nil)
+            return update(id) { [commandVersion] run in
+                let isCurrent = !run.isUnfinished && run.epoch == epoch && run.isSharded == true
+                return isCurrent ? run.changed(record, .resumes, version: commandVersion) : nil
+            }
         case .stop(let id, let revision, let record):
-            guard let run = runs[id] else { return .unknownRun }
-            return put(run.revision == revision ? run.stopped(record: record, atMs: nowMs) : nil)
+            return update(id, at: revision) { [nowMs] in $0.stopped(record: record, atMs: nowMs) }
         case .change(let id, let revision, let record, let effect):
-            guard let run = runs[id] else { return .unknownRun }
-            return put(run.revision == revision ? run.changed(record, effect, version: commandVersion) : nil)
+            return update(id, at: revision) { [commandVersion] in
+                $0.changed(record, effect, version: commandVersion)
+            }
         case .removedLetters(let id, let count):
             guard var run = runs[id], run.phase != .active else { return .stale }
             run.removedLetters = (run.removedLetters ?? 0) + count
@@ -127,8 +125,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             nodes[member]?.fault = fault
             nodes[member]?.faultChangedAtMs = nowMs
         case .erase(let ids): return runs.erase(ids) ? .done : .stale
-        case .journal(let change):
-            return perform(change)
+        case .journal(let change): return perform(change)
         }
         return .done
     }
@@ -343,9 +340,12 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         return .done
     }
 
-    /// Nil stands for a run that cannot take the command.
-    private mutating func put(_ run: ControlRun?) -> ControlResult {
-        guard let run else { return .stale }
+    /// - Parameter change: Returns nil if the run cannot take the command.
+    private mutating func update(
+        _ id: String, at revision: ControlRun.Revision? = nil, _ change: (ControlRun) -> ControlRun?
+    ) -> ControlResult {
+        guard let known = runs[id] else { return .unknownRun }
+        guard revision ?? known.revision == known.revision, let run = change(known) else { return .stale }
         runs.put(run)
         return .done
     }
