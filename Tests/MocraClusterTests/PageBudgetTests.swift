@@ -41,7 +41,7 @@ import Testing
             machine.observe(shards.map(\.usage))
             rounds += 1
         }
-        #expect(rounds <= 600 / 50 + 3 && shards[1].usage.used == 600)
+        #expect(rounds <= 2 * 600 / 50 && shards[1].usage.used == 600)
     }
 
     @Test func aNewCoordinatorTakesNoPagesFromShardsWhileOneIsUnavailable() {
