@@ -59,7 +59,8 @@ struct HostileCrawlTests {
         #expect(try await eventually { try descriptorCount(of: crawl.pid) <= before + 8 })
         #expect(crawl.isRunning)
         origins.isReleased.set(true)
-        #expect(try await crawl.ended(withinMs: 60_000) == .exited(ExitCode.done), "\(crawl.standardError)")
+        // The last pages fail in a row, so their host gets its minute.
+        #expect(try await crawl.ended(withinMs: 150_000) == .exited(ExitCode.done), "\(crawl.standardError)")
         let items = try Mocra.items(try readText(file))
         for (index, behaviour) in origins.behaviours.enumerated() {
             check(items.filter { $0.url == origins.hostile.url("/b/\(index)") }, behaviour)
