@@ -45,22 +45,6 @@ def test_a_site_whose_robots_txt_is_on_another_host_is_still_the_only_one(lab):
     assert "hosts_abandoned" not in done.stderr
 
 
-@pytest.mark.slow
-def test_a_site_that_is_being_deployed_gets_its_minute(lab):
-    up, site = Site(lab, {"/": Reply("up")}), Site(lab, {"/robots.txt": Reply(status=502)}, "127.0.3.1")
-    until = time.monotonic() + 30
-
-    def deploy(_):
-        if time.monotonic() > until:
-            site.pages = {"/": Reply("back")}
-        elif site.requests:
-            raise ConnectionResetError
-
-    site.observers.append(deploy)
-    run(lab, "crawl", "--from", write_list(lab, [up.url, site.url]), *LIST)
-    assert [row["status"] for row in rows(lab)] == [200, 200]
-
-
 def test_a_link_check_does_not_wait_for_a_failing_robots_txt(lab):
     broken = Site(lab, {"/robots.txt": Reply(status=503)}, "127.0.3.1")
     site = Site(lab, {"/": Reply(f'<a href="{broken.url}/page">link</a>')})

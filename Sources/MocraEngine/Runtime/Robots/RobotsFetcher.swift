@@ -164,14 +164,11 @@ struct RobotsFetcher: Sendable {
         if case .outage = finding {
             return lane.send(.ticket(ticket, notBefore: Reachability.retryTime()), to: lane)
         }
-        var step: OriginRobotsMachine.Step
+        let step: OriginRobotsMachine.Step
         if case .onlyHTTP = finding {
             step = .failed(FetchFailure(error))
         } else {
             step = nextStep(ticket, FetchFailure(error), finding.provisional, on: lane)
-            if case .failed(let failure) = step, waitsAtEnd(on: lane) {
-                step = lane.frontier.robotsRetry(after: failure, ticket, startedAt: startedAt) ?? step
-            }
         }
         warn(of: step, ticket, reason: error.message, on: lane)
         perform(step, ticket, Found(), on: lane)
