@@ -133,6 +133,15 @@ package struct DemoWeb: Sendable {
         return false
     }
 
+    /// The target with its percent escapes in upper case. A server reads both cases alike.
+    static func uppercasingEscapes(_ target: String) -> String {
+        guard target.utf8.contains(UInt8(ascii: "%")) else { return target }
+        let parts = target.split(separator: "%", omittingEmptySubsequences: false)
+        return parts.dropFirst().reduce(String(parts[0])) {
+            "\($0)%\($1.prefix(2).uppercased())\($1.dropFirst(2))"
+        }
+    }
+
     /// Drops an empty query from a request target.
     package static func canonicalTarget(_ target: String) -> String {
         target.hasSuffix("?") ? String(target.dropLast()) : target

@@ -152,7 +152,8 @@ final class DemoConnection: ChannelDuplexHandler {
     private static func request(_ head: HTTPRequestHead, arrivedAt: NIODeadline) -> SiteRequest {
         let codings = head.headers[canonicalForm: "accept-encoding"].map { $0.lowercased() }
         return SiteRequest(
-            method: head.method.rawValue, target: head.uri, hostField: head.headers.first(name: "host"),
+            method: head.method.rawValue, target: DemoWeb.uppercasingEscapes(head.uri),
+            hostField: head.headers.first(name: "host"),
             userAgent: head.headers.first(name: "user-agent") ?? "",
             client: ClientTraits(
                 acceptsGzip: codings.contains { accepts("gzip", $0) },
