@@ -202,6 +202,8 @@ package final class SinkShare: Sink {
     }
 
     package var name: String { queue.name }
+    /// Whether an item that is delivered again is written again. A table and a bucket recognize it.
+    package var writesRepeats: Bool { receipts == nil && !(queue.sink is any UpsertingSink) }
     package var commitBytes: ClosedRange<Int> { queue.sink.commitBytes }
 
     package func write(_ items: ItemBatch) async throws(SinkError) { batches.withLock { $0.append(items) } }

@@ -174,7 +174,7 @@ final class Outbox: Sendable {
                 for row in rows where row.sequence > known {
                     state.lines[index].add(entry(row.sequence, row.items, for: index))
                 }
-                if let share = sinks[index] as? SinkShare, share.receipts == nil {
+                if (sinks[index] as? SinkShare)?.writesRepeats == true {
                     state.lines[index].mayRepeat = state.lines[index].progress.undeliveredItems > 0
                 }
                 return state.lines[index].drain.take()
