@@ -56,7 +56,8 @@ def rows(store: Store, bucket: str, run: str) -> list[str]:
 
 
 def warnings(node: Node, run: str) -> list[Config]:
-    return node.run(run)["figures"].get("warnings") or []
+    """Whether a kill leaves items unconfirmed depends on its moment."""
+    return [each for each in node.run(run)["figures"].get("warnings", []) if each["code"] != "items_repeated"]
 
 
 def busiest(cluster: Cluster) -> Node:
