@@ -67,7 +67,7 @@ def test_a_restart_keeps_a_blocked_tasks_result_and_a_hosts_share_of_the_backlog
     origin.hold("slow")
     verdicts(node, [{"url": origin.url(1, "slow", 1, n + 1)} for n in range(10)])
     node.kill()
-    blocked.write_text("")
+    blocked.write_text("# None\n")
     verdicts(ready(node), [{"id": "other", "url": origin.url(2)}])
     origin.release("slow")
     assert len(wait_for_results(lab, 12)) == 12 and result(node, "blocked")["state"] == "failed"
