@@ -76,7 +76,8 @@ export function renderEngine(engine) {
   setText(byId('pause'), isPaused ? 'Resume node' : 'Pause node');
   byId('pause').onclick = action(() => post(`/control/${isPaused ? 'resume' : 'pause'}`, { scope: 'node' }));
   renderTable('runs', engine.runs.map(run => [run.id, [
-    runLink(run.id, run.name || run.modules), accountCell(run.account), run.pages, run.pages_per_second, run.items,
+    runLink(run.id, run.name || run.modules), accountCell(run.account),
+    run.pages, run.pages_per_second, run.items,
     formatChanges(run.changes), run.queued,
     wide(run.waits_for
       || [run.trouble || run.forecast || 'running', run.limit_advice].filter(Boolean).join('; ')),
