@@ -80,7 +80,7 @@ package struct MovedCrawl: Sendable {
         }
     }
 
-    /// Whether the run goes on with the same outputs.
+    /// Whether the run continues with the same outputs.
     var continuesRun: Bool { path.hasSuffix("/" + Self.runFileName) }
 
     /// Decodes every record, so that a run never begins with a file that it cannot import.
