@@ -1,6 +1,7 @@
 """Stopping, changing, moving and deleting a job."""
 
 import json
+import threading
 import time
 
 import pytest
@@ -214,3 +215,28 @@ def test_an_outage_of_the_broker_repeats_no_row(lab, rotation):
     broker.start()
     fleet.nodes[0].wait_for_run(run, timeout=180)
     assert sorted(row["url"] for row in store.items(bucket)) == web.urls()
+
+
+@pytest.mark.slow
+@pytest.mark.cluster
+def test_a_summary_warns_of_items_that_an_endpoint_may_have_got_twice(lab):
+    web, posts, is_up = Web(lab, hosts=4, pages=10), [], threading.Event()
+
+    def receive(request):
+        posts.append(request.body)
+        return Reply(status=200 if is_up.is_set() else 503)
+
+    sinks = [{"type": "http", "name": "items", "url": lab.serve(receive).base_url + "/"}]
+    cluster = Cluster(lab, sharded(NATS(lab), 2, STEADY_RAFT, {"modules": [web.module()], "sinks": sinks}))
+    node = cluster.add()
+    wait_balanced(cluster.start())
+    is_up.set()
+    assert not node.wait_for_run(node.dispatch("pages"))["figures"].get("warnings")
+    is_up.clear()
+    posts.clear()
+    run = node.dispatch("pages")
+    wait_until("an unconfirmed item", lambda: posts)
+    node.kill()
+    is_up.set()
+    warnings = node.start().wait_for_run(run, timeout=120)["figures"]["warnings"]
+    assert [warning["code"] for warning in warnings] == ["items_repeated"], warnings
