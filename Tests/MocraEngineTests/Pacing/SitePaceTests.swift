@@ -17,14 +17,14 @@ struct SitePaceTests {
         #expect(crawl.elapsedMs <= 100_000)
     }
 
-    @Test(arguments: [1, 60], [nil, 1_000])
+    @Test(arguments: [1, 60], [nil, 1_000, 60_000])
     func `a crawl runs close to a site's rate limit, and few of its requests are refused`(
         hosts: Int, windowMs: Int?
     ) throws {
         for retryAfterMs in [nil, 1_000] {
             var web = PlantedWeb(lanes: 2)
             web.add(
-                hosts, pages: 1_200 / hosts,
+                hosts, pages: (windowMs == 60_000 ? 2_400 : 1_200) / hosts,
                 limit: .init(perSecond: 5, windowMs: windowMs, retryAfterMs: retryAfterMs))
             let crawl = try SimulatedCrawl(web)
             #expect(crawl.efficiency >= 0.7)
@@ -147,21 +147,15 @@ struct SitePaceTests {
         #expect(requests <= 80, "of 120")
     }
 
-    @Test(arguments: [1, 60], [nil, 1_000])
-    func `a limit per minute does not stall a site`(hosts: Int, retryAfterMs: Int?) throws {
-        var web = PlantedWeb(lanes: 2)
-        web.add(
-            hosts, pages: 3_000 / hosts,
-            limit: .init(perSecond: 5, windowMs: 60_000, retryAfterMs: retryAfterMs))
-        #expect(try SimulatedCrawl(web).efficiency >= 0.7)
-    }
-
-    @Test func `neighbours that each refuse one page at any rate do not slow each other`() throws {
-        var web = PlantedWeb(delayMs: 0, lanes: 2)
+    @Test(arguments: [(0, 15_000), (1_000, 35_000)])
+    func `neighbours that each refuse one page at any rate cost each other one trial of a lower rate`(
+        delayMs: Int, lastMs: Int
+    ) throws {
+        var web = PlantedWeb(delayMs: delayMs, lanes: 2)
         web.add(80, pages: 9, latencyMs: 20, platform: "campus") { _ in .refusesSomePages }
         let crawl = try SimulatedCrawl(web)
         #expect(crawl.arrivalsMs.count == 640)
-        #expect(crawl.arrivalsMs.last ?? .max <= 30_000)
+        #expect(crawl.arrivalsMs.last ?? .max <= lastMs)
     }
 
     @Test func `a host in an outage is not abandoned while other hosts still have pages to crawl`() throws {

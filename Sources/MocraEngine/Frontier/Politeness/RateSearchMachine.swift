@@ -67,7 +67,13 @@ struct RateSearchMachine: Sendable, Equatable {
             overAt = now
             overMs = max(intervalMs, Double(askedMs))
         }
-        intervalMs = unanswered < Self.unansweredMax ? estimateMs(at: now) : 0
+        intervalMs = estimateMs(at: now)
+        if stepMs > Self.step.ms, Double((overAt ?? now).milliseconds(to: now)) < 2 * stepMs {
+            // A long window refuses at any rate until it has moved on.
+            intervalMs = max(intervalMs, min(intervalMs * Double(1 << min(unanswered / 2, 16)), stepMs / 16))
+        } else if unanswered >= Self.unansweredMax {
+            intervalMs = 0
+        }
     }
 
     mutating func served(startedAt: LoopInstant, at now: LoopInstant, askedMs: Int = 0) {
@@ -115,7 +121,8 @@ struct RateSearchMachine: Sendable, Equatable {
             firstMs > 0 && round.served >= Self.step.pages && round.busyMs >= stepMs
             && (overAt ?? now).milliseconds(to: now) < 3_000
         let factorMax: Double = round.refused < max(overMs < 1_000 ? 0 : 4, 0.55 * round.served) ? 1.5 : 4
-        return min(measured, wasClose ? 1.3 * overMs : factorMax * max(overMs, 250), 60_000)
+        let baseMs = firstMs > 0 ? firstMs : 250
+        return min(measured, wasClose ? 1.3 * overMs : factorMax * max(overMs, baseMs), 60_000)
     }
 
     private mutating func judgeSlowdown() {
@@ -137,7 +144,7 @@ struct RateSearchMachine: Sendable, Equatable {
         if firstMs == 0 || !trial.isScattered { (trialMs, trial) = (.infinity, Round()) }
         isGuess = round.served < 8 && firstMs == 0
         firstMs = intervalMs
-        stepMs = min(max(Self.step.ms, refusedMs), 120_000)
+        stepMs = min(max(Self.step.ms, 0.95 * stepMs, refusedMs), 120_000)
         round = Round()
         beganAt = now
         overAt = nil
