@@ -182,7 +182,7 @@ struct EngineDurableTests {
         #expect(later.allSatisfy { begun.milliseconds(to: $0.at) >= 300 })
     }
 
-    @Test(arguments: [(1, 10), (2, 10), (1, nil)] as [(Int, Int?)])
+    @Test(arguments: [1, 2], [10, nil])
     func `pages fetched before a restart count against their host's page limit`(lanes: Int, firstLimit: Int?)
         async throws
     {

@@ -42,7 +42,7 @@ struct FrontierReader {
         for name in query.hosts {
             let value = try frontier.store.value(.hosts, Array(name.utf8))
             var row = try value.map { value throws(StoreError) in unsafe try host(value.span.bytes) }
-            if query.countsPages, row?.pages ?? 0 == 0, case let pages = try donePages(of: name), pages > 0 {
+            if query.countsPages, row?.pages ?? 0 == 0, case let pages = try begunPages(of: name), pages > 0 {
                 row = row ?? StoredHost()
                 row?.pages = pages
             }
@@ -57,14 +57,26 @@ struct FrontierReader {
         return result
     }
 
-    /// Complexity: O(the host's URLs).
-    private func donePages(of name: String) throws(StoreError) -> Int {
+    /// The URLs that have had their first fetch. Complexity: O(the host's URLs).
+    private func begunPages(of name: String) throws(StoreError) -> Int {
+        let host = frontier.layout.hostKey(name[...])
         var writer = RowWriter()
-        writer.sortable(frontier.layout.hostKey(name[...]))
+        writer.sortable(host)
         var pages = 0
         try HostLogRows.forEachEntry(
             in: frontier.store, from: writer.bytes, below: writer.bytes + repeatElement(0xFF, count: 17)
-        ) { _, _, row in pages += row.fate == .done ? 1 : 0 }
+        ) { _, _, row in
+            switch row.fate {
+            case .done, .dead: pages += 1
+            case .queued, .filtered: break
+            }
+        }
+        let first = FrontierKey(host: host, order: 0, depth: 0, sequence: 0)
+        try frontier.table.scan(from: first) { key, value throws(StoreError) in
+            guard key.host == host else { return false }
+            if try queued(key, value).tries.starts > 0 { pages += 1 }
+            return true
+        }
         return pages
     }
 
