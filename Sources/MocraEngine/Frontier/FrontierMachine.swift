@@ -436,6 +436,16 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         return sites.isGroupRefusal(response, from: &hosts[host], tries, at: now)
     }
 
+    /// As `furtherRobotsRetry`, after a network error of an origin that has responded before.
+    mutating func robotsRetry(after failure: FetchFailure, _ ticket: RobotsTicket, startedAt: LoopInstant)
+        -> OriginRobotsMachine.Step?
+    {
+        let host = hostIndex(of: ticket.url)
+        guard failure.isRetryable, ticket.hasFailedWithStatus else { return nil }
+        sites.failed(host, &hosts[host], failure, startedAt, isNewPage: false)
+        return furtherRobotsRetry(ticket, at: .now())
+    }
+
     /// Another attempt for a robots.txt whose retries are used up, if the failure budget has one.
     mutating func furtherRobotsRetry(_ ticket: RobotsTicket, at now: LoopInstant) -> OriginRobotsMachine.Step?
     {

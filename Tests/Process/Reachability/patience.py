@@ -23,8 +23,9 @@ def test_a_site_in_maintenance_ends_a_list_and_is_not_asked_again_in_that_hour(l
     assert "--retry-failed" in warning["remedy"], warning
     assert {row.get("error") for row in rows(lab)} == {None, "http_503"}, rows(lab)
     asked = len(down.requests)
-    run(lab, "crawl", "--resume", "state", "--retry-failed", "--max-time", "3", code=4)
+    again = run(lab, "crawl", "--resume", "state", "--retry-failed", "--max-time", "7", "--json", code=4)
     assert len(down.requests) == asked, down.requests
+    assert json.loads(again.stdout)["limited_by"] == "retry_after", again.stdout
 
 
 def test_a_redirect_or_a_slow_success_does_not_hide_a_long_retry_after(lab):
@@ -43,6 +44,22 @@ def test_a_site_whose_robots_txt_is_on_another_host_is_still_the_only_one(lab):
     site = Site(lab, {"/robots.txt": redirect(cdn.url + "/robots.txt"), "/": CLOSED})
     done = run(lab, "crawl", site.url, *FAST, "-o", "rows.jsonl", "--max-time", "9", code=4)
     assert "hosts_abandoned" not in done.stderr
+
+
+@pytest.mark.slow
+def test_a_site_that_is_being_deployed_gets_its_minute(lab):
+    up, site = Site(lab, {"/": Reply("up")}), Site(lab, {"/robots.txt": Reply(status=502)}, "127.0.3.1")
+    until = time.monotonic() + 30
+
+    def deploy(_):
+        if time.monotonic() > until:
+            site.pages = {"/": Reply("back")}
+        elif site.requests:
+            raise ConnectionResetError
+
+    site.observers.append(deploy)
+    run(lab, "crawl", "--from", write_list(lab, [up.url, site.url]), *LIST)
+    assert [row["status"] for row in rows(lab)] == [200, 200]
 
 
 def test_a_link_check_does_not_wait_for_a_failing_robots_txt(lab):

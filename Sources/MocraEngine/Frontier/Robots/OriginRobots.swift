@@ -15,6 +15,8 @@ struct RobotsTicket: Sendable, Equatable {
     var localRetries = 0
     /// Whether earlier rules exist. They stay in use if this fetch fails, so it is not retried.
     var isRefresh = false
+    /// Whether an attempt got a 429 or a server error. A dead port of a working host does not.
+    var hasFailedWithStatus: Bool = false
     /// The cookies that redirects from the origin of `home` have set, by name, to pass a cookie gate.
     var cookies: [String: String] = [:]
 

@@ -247,6 +247,7 @@ import MocraFastPath
         guard let readyAt = frontier.readyAt else { return false }
         if readyAt <= LoopInstant.now() { return true }
         hostAlarm.set(at: readyAt)
+        bottlenecks.start()
         return false
     }
 
@@ -325,7 +326,7 @@ import MocraFastPath
             reachability.jobStarted()
             admission.path.jobStarted()
             if let share = loop?.windowState?.share { frontier.robotsQueue.priorityMax = max(1, share / 8) }
-            bottlenecks.jobStarted()
+            bottlenecks.start()
         }
         // This must follow `began`, or the run would seem drained before its last page.
         if isBudgetUsed { stopRun(.maxPages) }

@@ -23,7 +23,8 @@ final class BottleneckWatch {
         loop = (lane as? any NetworkLane)?.ringLoop
     }
 
-    func jobStarted() {
+    /// Call it when the lane begins a job, or waits for a host.
+    func start() {
         if !alarm.isSet { beginInterval() }
     }
 

@@ -114,8 +114,10 @@ struct RobotsFetcher: Sendable {
         if case .status(_, _, .some(let waitMs)) = answer {
             lane.hold(ticket.url, forMs: waitMs, from: .now())
         }
-        var step = nextStep(withCookies(ticket, of: download), answer, on: lane)
         let response = SiteResponse(status: download.status, retryAfterMs: nil, startedAt: startedAt)
+        var ticket = ticket
+        ticket.hasFailedWithStatus = !response.isAnswer && !ticket.isRefresh
+        var step = nextStep(withCookies(ticket, of: download), answer, on: lane)
         if lane.frontier.robotsResponded(response, to: ticket, at: .now()) {
             var free = ticket
             free.localRetries += 1
@@ -164,11 +166,14 @@ struct RobotsFetcher: Sendable {
         if case .outage = finding {
             return lane.send(.ticket(ticket, notBefore: Reachability.retryTime()), to: lane)
         }
-        let step: OriginRobotsMachine.Step
+        var step: OriginRobotsMachine.Step
         if case .onlyHTTP = finding {
             step = .failed(FetchFailure(error))
         } else {
             step = nextStep(ticket, FetchFailure(error), finding.provisional, on: lane)
+            if case .failed(let failure) = step, waitsAtEnd(on: lane) {
+                step = lane.frontier.robotsRetry(after: failure, ticket, startedAt: startedAt) ?? step
+            }
         }
         warn(of: step, ticket, reason: error.message, on: lane)
         perform(step, ticket, Found(), on: lane)
