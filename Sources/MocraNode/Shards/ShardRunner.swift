@@ -221,6 +221,7 @@ actor ShardRunner {
         let limit = Task { [shard] in
             // The engines may be waiting for their sinks instead. Both sleeps fail once the shard has closed.
             while !isStalled, await shard?.hasEngines == true {
+                extendLease()
                 guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
             }
             if !isStalled, (try? await Task.sleep(for: .milliseconds(Self.stallMs))) == nil { return }
@@ -229,6 +230,16 @@ actor ShardRunner {
         await transition?.value
         await close(grace: Self.handoverGrace)
         limit.cancel()
+    }
+
+    /// Does for a stopping shard what `tick` no longer does, since an upload may outlast the lease.
+    private func extendLease() {
+        // Read before the table, as in `tick`.
+        let deadline = context.lease.validUntil
+        guard let shard, !isAbandoned, let member = context.client.raft.status.memberID,
+            let state = context.table?.shards[index], state.owner == member, state.epoch == shard.epoch
+        else { return }
+        shard.lease.extend(to: deadline)
     }
 
     // MARK: Transitions

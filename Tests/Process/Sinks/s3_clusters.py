@@ -2,6 +2,7 @@
 
 import json
 import re
+import time
 
 import pytest
 from harness import STEADY_RAFT, Cluster, Lab, site_module, wait_until
@@ -123,3 +124,28 @@ def test_a_stopping_shard_does_not_wait_for_a_store_that_is_down(lab: Lab, part_
     assert sorted({item["url"] for item in store.items(bucket, "jsonl/")}) == web.urls()
     archive = b"".join(store.parts(bucket, "warc/")[1].values()).decode()
     assert set(re.findall(r"Target-URI: (\S+)", archive)) >= set(web.urls())
+
+
+def test_a_stopping_shard_keeps_its_lease_until_a_slow_upload_ends(lab: Lab) -> None:
+    gateway, web = Gateway(lab), Web(lab, hosts=4, pages=40)
+    store, bucket = gateway.store, gateway.store.bucket()
+    sinks = [{"type": "s3", "url": f"s3://{bucket}/a.jsonl"}]
+    config = {"modules": [web.module()], "sinks": sinks, "politeness": {"delay_ms": 150}}
+    cluster = Cluster(lab, sharded(NATS(lab), 1, config))
+    node = cluster.add()
+    node.environment = environment(gateway.endpoint)
+    wait_balanced(cluster.start())
+
+    def slowly(call):
+        # Longer than the lease, and too short to count as a stall.
+        time.sleep(4 if call.method == "PUT" else 0)
+        return gateway.forward(call)
+
+    run = node.dispatch("pages")
+    wait_until("pages", lambda: len(web.log) > 30)
+    gateway.fault = slowly
+    assert node.stop() == STOPPED
+    gateway.fault = None
+    assert store.keys(bucket), "the stop did not wait for the upload"
+    node.start().wait_for_run(run, timeout=120)
+    assert sorted(item["url"] for item in store.items(bucket, "")) == web.urls()
