@@ -132,6 +132,9 @@ extension CrawlCommand {
         }
         var command = self
         command.filePlan = job.plan
+        if let content = job.plan.content, content.markdownDirectory != nil, content.format == nil {
+            command.filePlan?.content?.format = ContentFormat.markdown.description
+        }
         command.urls = job.urls.adding(urls)
         command.seeds.from = job.from.adding(seeds.from)
         command.seeds.list = seeds.list || job.plan.isList == true

@@ -48,6 +48,16 @@ def test_a_printed_job_runs_as_its_command_and_flags_override_it(lab):
     assert (seen[-1].headers["X-One"], seen[-1].headers["X-Two"]) == ("1", "3")
 
 
+def test_markdown_dir_implies_markdown_content_as_its_flag_does(lab):
+    url, _ = serve(lab)
+    (lab.directory / "job.json").write_text(json.dumps({"urls": [url], "depth": 0, "markdown_dir": "pages"}))
+    done = crawl(lab, "--job", "job.json", *LOCAL)
+    assert done.returncode == 0, done.stderr
+    assert len(list((lab.directory / "pages").rglob("*.md"))) == 1
+    done = crawl(lab, "--job", "job.json", "--content", "text", *LOCAL)
+    assert done.returncode == 2 and "cannot be combined with --content text" in done.stderr, done.stderr
+
+
 def test_an_invalid_job_file_is_refused_with_its_cause(lab):
     for text, cause in [
         ('{"max_page": 3}', "did you mean max_pages"),
