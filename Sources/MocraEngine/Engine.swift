@@ -218,7 +218,8 @@ public final class Engine: Sendable {
 
     @inline(never) private func startOwnLoops() throws(EngineError) -> RingDownloader {
         let count = configuration.resources.loops
-        let fetch = configuration.fetchSettings(loops: count)
+        let sinks: [any Sink] = state.withLock { $0.parts.sinks }
+        let fetch = configuration.fetchSettings(loops: count, sinks: sinks)
         return try start { () throws(FetchError) in try RingDownloader(fetch, loops: count) }
     }
 

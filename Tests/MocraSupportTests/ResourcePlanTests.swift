@@ -69,6 +69,17 @@ import Testing
         #expect(sizes.map { $0 >> 20 } == Array(row[1...]))
     }
 
+    @Test func `bodies get the budgets that a run does not use, up to a quarter of the memory`() {
+        let plan: ResourcePlan = plan(cpus: 2, mib: 512)
+        let sizes: [Int] = [
+            plan.bodyBytes(hasStore: true, buffersOutput: true),
+            plan.bodyBytes(hasStore: true, buffersOutput: false),
+            plan.bodyBytes(hasStore: false, buffersOutput: true),
+            plan.bodyBytes(hasStore: false, buffersOutput: false),
+        ]
+        #expect(sizes.map { $0 >> 20 } == [35, 76, 88, 128])
+    }
+
     @Test func `the allocator is limited only where memory is short`() {
         #expect(plan(cpus: 2, mib: 8_192).allocator == nil)
         #expect(plan(cpus: 64, mib: 1_024).allocator?.arenas == 12)

@@ -145,6 +145,17 @@ package struct ResourcePlan: Sendable {
         return keptBytes < 32 * Self.mib ? (arenas, keptBytes) : nil
     }
 
+    /// The memory for the bodies of a run that has its own loops. It adds the budgets that the run does not
+    /// use, up to a quarter of the memory, because slow bodies limit a crawl to one budget per download time.
+    ///
+    /// - Parameter buffersOutput: Whether a sink may queue responses or collect row groups.
+    package func bodyBytes(hasStore: Bool, buffersOutput: Bool) -> Int {
+        let storeBytes: Int = hasStore ? 0 : stores * (blockCacheBytes + memtableBytes)
+        let rowBytes: Int = partEncoders * 3 * rowGroupBytes
+        let outputBytes: Int = buffersOutput ? 0 : loops * archiveBytesPerLoop + rowBytes
+        return min(bodyBytes + storeBytes + outputBytes, resources.memoryBytes / 4)
+    }
+
     /// The memory of one more site index, which leaves half of the rest for later ones.
     package func siteIndexBytes(besides usedBytes: Int) -> Int {
         max(8 * Self.mib, min((siteIndexBytes - usedBytes) / 2, 64 * Self.mib))

@@ -116,12 +116,19 @@ final class RunPlan: Sendable {
 
 extension EngineConfiguration {
     /// The settings of the fetch client on each of `loops` loops.
-    package func fetchSettings(loops: Int) -> FetchConfiguration {
+    ///
+    /// - Parameter sinks: Those of the only run on these loops. Nil if runs share them.
+    package func fetchSettings(loops: Int, sinks: [any Sink]? = nil) -> FetchConfiguration {
         var fetch = download.fetch
         let plan = resources(loops: loops)
         fetch.userAgent = download.effectiveUserAgent
         fetch.poolSize = plan.connectionsPerLoop
-        var window = fetch.window ?? FetchWindow(bodyBytesMax: plan.bodyBytes)
+        var bodyBytes: Int = plan.bodyBytes
+        if let sinks {
+            let writesLines: Bool = sinks.allSatisfy { $0 is JSONLinesSink || $0 is CSVSink }
+            bodyBytes = plan.bodyBytes(hasStore: channel.backend == .rocksdb, buffersOutput: !writesLines)
+        }
+        var window = fetch.window ?? FetchWindow(bodyBytesMax: bodyBytes)
         window.maxBytesPerS = download.maxBandwidthBytesPerS ?? window.maxBytesPerS
         fetch.window = window
         return fetch
