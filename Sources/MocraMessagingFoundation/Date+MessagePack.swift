@@ -13,7 +13,9 @@ extension Date {
     init(reading reader: inout MessagePackReader, allowsNumbers: Bool) throws {
         switch try reader.peek() {
         case .integer, .float:
-            guard allowsNumbers else { throw MessagePackValueError.numericDate }
+            guard allowsNumbers else {
+                throw MessagePackValueError("the date is a number, and readsDatesFromNumbers is off")
+            }
             let seconds = try reader.readDouble()
             guard seconds.isFinite else { throw MessagePackValueError("the date is not finite") }
             self.init(timeIntervalSince1970: seconds)

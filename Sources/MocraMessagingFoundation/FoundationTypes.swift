@@ -19,20 +19,8 @@ final class FoundationTypes: MessagePackForeignTypes {
             || type == Decimal.self
     }
 
-    func dates(in wrapper: Any, extraValues: Int) -> [Double: any Encodable] {
-        var dates: [Double: any Encodable] = [:]
-        var values = [wrapper]
-        var index = 0
-        while index < values.count {
-            if type(of: values[index]) != Date.self {
-                let room = 32 + extraValues - values.count
-                values += Mirror(reflecting: values[index]).children.prefix(room).map(\.value)
-            } else if let date = values[index] as? Date {
-                dates[date.timeIntervalSinceReferenceDate] = date
-            }
-            index += 1
-        }
-        return dates
+    func dateSeconds(of value: Any) -> Double? {
+        type(of: value) == Date.self ? (value as? Date)?.timeIntervalSinceReferenceDate : nil
     }
 
     func dateSeconds(_ reader: inout MessagePackReader) -> Double? {

@@ -35,6 +35,35 @@ private struct Lender<Value: Codable & Equatable>: Codable, Equatable {
     }
 }
 
+/// Keeps its value only in a closure.
+private struct Opaque<Value: Codable>: Codable {
+    let value: () -> Value
+
+    init(_ value: Value) { self.value = { value } }
+    init(from decoder: any Decoder) throws { self.init(try Value(from: decoder)) }
+    func encode(to encoder: any Encoder) throws { try value().encode(to: encoder) }
+}
+
+/// Makes the same calls as `Duration` does.
+private struct Pair: Codable, Equatable {
+    var high: Int64 = 90
+    var low: UInt64 = 500_000_000
+
+    init() {}
+
+    init(from decoder: any Decoder) throws {
+        var list = try decoder.unkeyedContainer()
+        high = try list.decode(Int64.self)
+        low = try list.decode(UInt64.self)
+    }
+
+    func encode(to encoder: any Encoder) throws {
+        var list = encoder.unkeyedContainer()
+        try list.encode(high)
+        try list.encode(low)
+    }
+}
+
 private struct Order: Codable, Equatable {
     var id = 7
     var cents = 250
@@ -123,7 +152,9 @@ struct MessagePackExactnessTests {
         #expect(try strict.decode(Get.self, from: encoder.encode(["k"])).key == "k")
         #expect(throws: DecodingError.self) { try strict.decode(Date.self, from: [5]) }
         #expect(throws: DecodingError.self) { try strict.decode(Wrapper<Date>.self, from: [5]) }
+        #expect(throws: DecodingError.self) { try strict.decode(Lender<Date>.self, from: [0x91, 5]) }
         #expect(try strict.decode(Wrapper<Double>.self, from: [5]).value == 5)
+        #expect(try strict.decode(Lender<Double>.self, from: [0x91, 5]).values == [5])
     }
 
     @Test("a wrapped date is written as a date, and a wrapped number as a number", arguments: [0, 1, 2])
@@ -162,15 +193,89 @@ struct MessagePackExactnessTests {
 
     @Test("the serde mode refuses a date that a closure wrote as a number, and reads such a Double")
     func dateBehindClosure() throws {
-        struct Opaque: Encodable {
-            let write: (any Encoder) throws -> Void
-
-            func encode(to encoder: any Encoder) throws { try write(encoder) }
-        }
-        let bytes = try MessagePackEncoder(.serde).encode(Opaque(write: date.encode))
+        let bytes = try MessagePackEncoder(.serde).encode(Opaque(date))
         #expect(throws: DecodingError.self) { try MessagePackDecoder(.serde).decode(Date.self, from: bytes) }
-        let number = try MessagePackEncoder(.serde).encode(Opaque(write: 1.5.encode))
+        let number = try MessagePackEncoder(.serde).encode(Opaque(1.5))
         #expect(try MessagePackDecoder(.serde).decode(Wrapper<Double>.self, from: number).value == 1.5)
+    }
+
+    @Test("without allowsOpaqueWrappers, a date behind a closure is an error, and stored values are not")
+    func opaqueWrappers() throws {
+        enum Rate: Double, Codable { case half = 0.5 }
+        var encoder = encoder
+        var decoder = decoder
+        let seconds = date.timeIntervalSinceReferenceDate
+        #expect(try encoder.encode(Opaque(seconds)) == encoder.encode(seconds))
+        #expect(try decoder.decode(Opaque<Double>.self, from: [5]).value() == 5)
+        encoder.allowsOpaqueWrappers = false
+        decoder.allowsOpaqueWrappers = false
+        #expect(throws: EncodingError.self) { try encoder.encode([Opaque(date)]) }
+        #expect(throws: DecodingError.self) { try decoder.decode(Opaque<Date>.self, from: [5]) }
+        #expect(throws: DecodingError.self) { try decoder.decode(Wrapper<Date>.self, from: [5]) }
+        #expect(refuses(Opaque<Date>.self, try encoder.encode(date)))
+        #expect(throws: DecodingError.self) {
+            try decoder.decode(Opaque<Duration>.self, from: encoder.encode(Pair()))
+        }
+        #expect(try decoder.decode(from: encoder.encode(Wrapper(date))) == Wrapper(date))
+        #expect(try decoder.decode(from: encoder.encode(Lender([1.5, -0.0]))) == Lender([1.5, -0.0]))
+        #expect(try decoder.decode(from: encoder.encode([Rate.half])) == [Rate.half])
+        #expect(try decoder.decode(from: encoder.encode(CGFloat(2.5))) == CGFloat(2.5))
+        #expect(try decoder.decode(from: encoder.encode(Pair())) == Pair())
+        #expect(try decoder.decode(Opaque<Int>.self, from: encoder.encode(Opaque(3))).value() == 3)
+    }
+
+    @Test("a date that a wrapper's superclass stores is written as a date")
+    func inheritedDate() throws {
+        class Base { let date = Date(timeIntervalSince1970: 9) }
+        final class Derived: Base, Encodable {
+            func encode(to encoder: any Encoder) throws { try date.encode(to: encoder) }
+        }
+        #expect(try encoder.encode(Derived()) == encoder.encode(Base().date))
+    }
+
+    @Test("a wrapper that has written a number in place of one date still writes the next as a date")
+    func dateAfterNumber() throws {
+        struct Expiry: Encodable {
+            let date: Date
+
+            func encode(to encoder: any Encoder) throws {
+                try date == .distantFuture ? 0.5.encode(to: encoder) : date.encode(to: encoder)
+            }
+        }
+        let bytes = try encoder.encode([Expiry(date: .distantFuture), Expiry(date: date), Expiry(date: date)])
+        #expect(try bytes == [0x93] + encoder.encode(0.5) + encoder.encode([date, date]).dropFirst())
+    }
+
+    @Test("a wrapper refuses Rust's duration in the interoperable mode, and two integers do not")
+    func wrappedRustDuration() throws {
+        let rust = try encoder.encode(Pair())
+        #expect(refuses(Wrapper<Duration>.self, rust))
+        #expect(refuses(Lender<Duration>.self, [0x91] + rust))
+        #expect(try decoder.decode(from: rust) == Pair())
+    }
+
+    @Test("in the serde mode, wrapped durations have Rust's form", arguments: [false, true])
+    func wrappedDurations(asArrays: Bool) throws {
+        var encoder = MessagePackEncoder(.serde)
+        let decoder = MessagePackDecoder(.serde)
+        encoder.writesStructsAsArrays = asArrays
+        let durations = [Duration.zero, .milliseconds(250)] + (1...60).map { .seconds(90.5) * $0 }
+        let bytes = try encoder.encode(durations)
+        #expect(try encoder.encode(durations.map(Wrapper.init)) == bytes)
+        #expect(try encoder.encode(durations.map(Erased.init)) == bytes)
+        #expect(try encoder.encode([Lender(durations), Lender(durations)]) == [0x92] + bytes + bytes)
+        #expect(try decoder.decode(from: bytes) == durations.map(Wrapper.init))
+        #expect(try decoder.decode(from: bytes) == Lender(durations))
+        #expect(try encoder.encode(Pair()) == self.encoder.encode(Pair()))
+        #expect(try decoder.decode(from: encoder.encode(Pair())) == Pair())
+        #expect(throws: DecodingError.self) {
+            try decoder.decode(Pair.self, from: encoder.encode(["secs": 90, "nanos": 5]))
+        }
+        #expect(throws: DecodingError.self) {
+            try decoder.decode(Wrapper<Duration>.self, from: encoder.encode([-1, 5]))
+        }
+        encoder.allowsOpaqueWrappers = false
+        #expect(throws: EncodingError.self) { try encoder.encode(Opaque(durations[1])) }
     }
 
     @Test("a duration keeps Swift's form", arguments: [Duration.zero, .seconds(90.5), .seconds(-1e9) / 7])
@@ -178,6 +283,7 @@ struct MessagePackExactnessTests {
         let bytes = try encoder.encode(Wrapper(duration))
         #expect(try encoder.encode(duration) == bytes)
         #expect(try decoder.decode(Duration.self, from: bytes) == duration)
+        #expect(try decoder.decode(from: bytes) == Wrapper(duration))
     }
 
     @Test("the serde mode has Rust's durations, dates, bytes and maps")

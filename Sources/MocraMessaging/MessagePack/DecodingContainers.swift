@@ -166,8 +166,13 @@ struct UnkeyedDecoder: UnkeyedDecodingContainer {
     mutating func decode(_ type: UInt8.Type) throws -> UInt8 { try scalar() }
     mutating func decode(_ type: UInt16.Type) throws -> UInt16 { try scalar() }
     mutating func decode(_ type: UInt32.Type) throws -> UInt32 { try scalar() }
-    mutating func decode(_ type: UInt64.Type) throws -> UInt64 { try scalar() }
     mutating func decode(_ type: UInt128.Type) throws -> UInt128 { try scalar() }
+
+    mutating func decode(_ type: UInt64.Type) throws -> UInt64 {
+        let value: UInt64 = try scalar()
+        if currentIndex == 2, isAtEnd { decoder.noteHalves(low: value) }
+        return value
+    }
 
     mutating func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
         try next(type) { decoder, place, key in try decoder.decode(type, at: place, key) }

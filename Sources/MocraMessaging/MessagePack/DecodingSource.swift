@@ -12,6 +12,8 @@ final class DecodingSource {
     let values: Scratch<Value>
     /// An error from `allKeys`, which cannot throw. It is thrown when the type's initializer returns.
     var failure: (any Error)?
+    /// By index, whether a value is Rust's duration, where a first attempt has assumed the opposite.
+    private(set) var durations: [Int: Bool]?
 
     /// Checks that `range` of the input is exactly one complete value.
     init(_ input: DecodingInput, _ range: Range<Int>) throws(MessagePackError) {
@@ -54,6 +56,13 @@ final class DecodingSource {
     @inline(__always)
     func kind(_ index: Int) -> MessagePackKind { MessagePackKind(marker: marker(index)) }
     func isNil(_ index: Int) -> Bool { marker(index) == MessagePackMarker.nil }
+
+    /// Returns false if the value was settled before, so that no wrapper is decoded again without end.
+    func settle(_ index: Int, isDuration: Bool) -> Bool {
+        var known = durations.take() ?? [:]
+        defer { durations = known }
+        return known.updateValue(isDuration, forKey: index) == nil
+    }
 
     /// Runs `body` on a reader positioned at the value with this index.
     @inline(__always)

@@ -21,12 +21,20 @@ extension Duration: MessagePackCodable {
             throw corrupted("a duration has two parts", at: offset)
         }
         let high = try reader.decode(Int64.self)
-        let low = Int128(try reader.decode(UInt64.self))
-        self.init(attoseconds: Int128(high) << 64 | low)
-        // Of Swift's durations, this refuses none in whole nanoseconds, and one in 10¹⁰ of the others.
-        if mode.isInteroperable, high > 0, low < Self.billion, attoseconds % Self.billion != 0 {
-            throw corrupted("the duration is in seconds and nanoseconds: use the serde mode", at: offset)
+        let low = try reader.decode(UInt64.self)
+        if mode.isInteroperable, Self.isRusts(high: high, low: low) {
+            throw corrupted(Self.serdeAdvice, at: offset)
         }
+        self.init(high: high, low: low)
+    }
+
+    init(high: Int64, low: UInt64) { self.init(attoseconds: Int128(high) << 64 | Int128(low)) }
+
+    static var serdeAdvice: String { "the duration is in seconds and nanoseconds: use the serde mode" }
+
+    /// Of Swift's durations, this matches none in whole nanoseconds, and one in 10¹⁰ of the others.
+    static func isRusts(high: Int64, low: UInt64) -> Bool {
+        high > 0 && low < billion && Duration(high: high, low: low).attoseconds % billion != 0
     }
 
     /// Writes Swift's form, or Rust's in the serde mode, rounded down to nanoseconds.

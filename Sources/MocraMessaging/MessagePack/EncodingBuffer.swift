@@ -123,6 +123,11 @@ final class EncodingBuffer {
         extend(head)
     }
 
+    /// Empties a value that has no nested values, so that it can be written again.
+    func erase(_ head: Int) {
+        pieces[head] = Piece(shape: .nothing, tail: head, next: pieces[pieces[head].tail].next)
+    }
+
     /// Gives a value a last piece that ends where the output does, and returns it.
     @inline(never)
     private func resume(_ head: Int) -> Int {

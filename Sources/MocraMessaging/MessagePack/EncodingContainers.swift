@@ -132,6 +132,8 @@ struct KeyedEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
 
 struct UnkeyedEncoder: UnkeyedEncodingContainer {
     let encoder: ValueEncoder
+    /// The first element if it is an `Int64`, as a `Duration`'s is.
+    var high: Int64?
 
     var codingPath: [any CodingKey] { encoder.codingPath }
     var count: Int { encoder.count }
@@ -147,13 +149,21 @@ struct UnkeyedEncoder: UnkeyedEncodingContainer {
     func encode(_ value: Int8) { encoder.nextElement().put(value) }
     func encode(_ value: Int16) { encoder.nextElement().put(value) }
     func encode(_ value: Int32) { encoder.nextElement().put(value) }
-    func encode(_ value: Int64) { encoder.nextElement().put(value) }
+    mutating func encode(_ value: Int64) {
+        if count == 0 { high = value }
+        encoder.nextElement().put(value)
+    }
     func encode(_ value: Int128) { encoder.nextElement().put(value) }
     func encode(_ value: UInt) { encoder.nextElement().put(value) }
     func encode(_ value: UInt8) { encoder.nextElement().put(value) }
     func encode(_ value: UInt16) { encoder.nextElement().put(value) }
     func encode(_ value: UInt32) { encoder.nextElement().put(value) }
-    func encode(_ value: UInt64) { encoder.nextElement().put(value) }
+    func encode(_ value: UInt64) {
+        encoder.nextElement().put(value)
+        if count == 2, let high, encoder.buffer.settings.mode.isSerde {
+            encoder.note(.halves(high: high, low: value))
+        }
+    }
     func encode(_ value: UInt128) { encoder.nextElement().put(value) }
     func encode(_ value: some Encodable) throws { try encoder.nextElement().encode(value, at: lastKey) }
 

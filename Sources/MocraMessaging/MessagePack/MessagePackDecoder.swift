@@ -23,6 +23,11 @@ public struct MessagePackDecoder: Sendable {
     /// Whether a number may stand for a `Date`, although it does not name its epoch or unit. The standard
     /// mode has no other form, and ignores this. The default is true, except in the serde mode.
     public var readsDatesFromNumbers: Bool
+    /// Whether a type may read a lone `Double`, or what may be Rust's duration, without storing it. It may be
+    /// calling `Date(from:)` or `Duration(from:)`, which would misread the value.
+    ///
+    /// If false, `Date(from:)` also refuses a number. The standard mode ignores this.
+    public var allowsOpaqueWrappers = true
 
     let mode: MessagePackMode
 

@@ -21,6 +21,11 @@ public struct MessagePackEncoder: Sendable {
     /// Whether every dictionary is a map. Codable writes most types of keys in an array, with their values.
     /// The default is true only in the serde mode.
     public var writesDictionariesAsMaps = false
+    /// Whether a type may write a lone `Double` that it does not store, as one that keeps only a closure
+    /// does. The number may be a `Date`, as seconds since 2001.
+    ///
+    /// In the serde mode this also covers a `Duration`'s two integers. The standard mode ignores it.
+    public var allowsOpaqueWrappers = true
 
     let mode: MessagePackMode
 

@@ -38,11 +38,8 @@ package protocol MessagePackForeignTypes: AnyObject, Sendable {
         _ type: Value.Type, from reader: inout MessagePackReader, _ settings: MessagePackDecoder
     ) throws -> Value?
 
-    /// The dates among a wrapper's properties, by their own Codable form, which is seconds since 2001.
-    ///
-    /// A wrapper may also refer to a large graph, so the search is breadth-first and visits at most
-    /// `extraValues` more values than a small wrapper has.
-    func dates(in wrapper: Any, extraValues: Int) -> [Double: any Encodable]
+    /// The Codable form of `value`, which is seconds since 2001, if it is a date.
+    func dateSeconds(of value: Any) -> Double?
 
     /// The Codable form of the date that the reader is at, if it is at one.
     func dateSeconds(_ reader: inout MessagePackReader) -> Double?
@@ -67,8 +64,6 @@ package protocol MessagePackBytes {
 /// coding path.
 package struct MessagePackValueError: Error {
     let reason: String
-
-    package static var numericDate: Self { Self("the date is a number, and readsDatesFromNumbers is off") }
 
     package init(_ reason: String) {
         self.reason = reason

@@ -10,8 +10,8 @@ final class ValueDecoder: Decoder {
     var fields = FieldIndex()
     /// What a request for a `Double` gets in place of a timestamp. See `makeDateWrapper`.
     private var dateSeconds: Double?
-    /// The dates that this value has read as a `Double` through `superDecoder`, and so must hold.
-    private var lentDates: [(offset: Int, seconds: Double)]?
+    /// Set if this value has read what may be a date or a duration, itself or through `superDecoder`.
+    private var check: WrapperCheck?
     private var parent: ValueDecoder?
     private var key: (any CodingKey)?
     private let depth: Int
@@ -59,14 +59,35 @@ final class ValueDecoder: Decoder {
     /// Reads this value as a `Double`, which is also all that `Date(from:)` asks for.
     func onlyDouble() throws -> Double {
         if let dateSeconds { return dateSeconds }
-        guard valueType == nil, let foreign = source.settings.mode.foreignTypes,
-            let seconds = source.read(index, { foreign.dateSeconds(&$0) }),
-            let owner = sequence(first: self, next: { $0.parent }).first(where: { $0.valueType != nil })
-        else { return try scalar(at: index, nil) }
-        var dates = owner.lentDates.take() ?? []
-        dates.append((offset, seconds))
-        owner.lentDates = dates
-        return seconds
+        guard let foreign = source.settings.mode.foreignTypes else { return try scalar(at: index, nil) }
+        if valueType == nil, let seconds = source.read(index, { foreign.dateSeconds(&$0) }) {
+            note(.date(seconds))
+            return seconds
+        }
+        let number: Double = try scalar(at: index, nil)
+        if !source.settings.readsDatesFromNumbers || !source.settings.allowsOpaqueWrappers {
+            note(.unchanged(.number(number)))
+        }
+        return number
+    }
+
+    /// Called when the second of two elements is read as a `UInt64`, as `Duration(from:)` reads it.
+    @inline(never)
+    func noteHalves(low: UInt64) {
+        let mode = source.settings.mode
+        guard mode.isInteroperable, source.kind(index + 1) == .integer,
+            let high: Int64 = try? scalar(at: index + 1, nil),
+            mode.isSerde || Duration.isRusts(high: high, low: low)
+        else { return }
+        note(.unchanged(.halves(high: high, low: low)))
+    }
+
+    /// Records a reading with the nearest decoder that will see the decoded value.
+    private func note(_ reading: WrapperCheck.Reading) {
+        let owner = sequence(first: self) { $0.parent }.first { $0.valueType != nil }
+        var check = owner?.check.take() ?? WrapperCheck()
+        check.readings.append((index, reading))
+        owner?.check = check
     }
 
     func decode<Value: Decodable>(
@@ -119,8 +140,6 @@ final class ValueDecoder: Decoder {
         switch source.kind(index) {
         case .extension: try makeDateWrapper(type)
         case .string where source.settings.mode.isSerde: try makeDateWrapper(type)
-        case .integer, .float:
-            try source.settings.readsDatesFromNumbers ? initialize(type) : makeUnlessDate(type)
         default: try isDictionary(type) ? makeDictionary(type) : initialize(type)
         }
     }
@@ -136,22 +155,18 @@ final class ValueDecoder: Decoder {
         do {
             let value = try Value(from: self)
             if let failure = source.failure { throw failure }
-            if lentDates != nil { try checkLentDates(in: value) }
+            if check != nil, try !passesCheck(value) { return try initialize(type) }
             return value
         } catch {
             fieldKeys = outerKeys
-            lentDates = nil
+            check = nil
             throw source.failure ?? error
         }
     }
 
     @inline(never)
-    private func checkLentDates<Value>(in value: Value) throws {
-        let extraValues = 16 * (source.values[index].next - index)
-        let dates = source.settings.mode.foreignTypes?.dates(in: value, extraValues: extraValues)
-        for (offset, seconds) in lentDates.take() ?? [] where dates?[seconds] == nil {
-            throw corrupted("expected a number, but found a date", at: offset, path: codingPath)
-        }
+    private func passesCheck(_ value: some Decodable) throws -> Bool {
+        try check.take()?.accepts(value, from: self) ?? true
     }
 
     /// Keys that differ in the input can be equal in Swift, such as "07" and "7" for an `Int`.
@@ -174,20 +189,13 @@ final class ValueDecoder: Decoder {
         {
             dateSeconds = seconds
             defer { dateSeconds = nil }
-            if let value = try? initialize(type), foreign.dates(in: value, extraValues: 0)[seconds] != nil {
+            if let value = try? initialize(type),
+                WrapperContents(of: value, source.settings.mode).dates[seconds] != nil
+            {
                 return value
             }
         }
         return try initialize(type)
-    }
-
-    @inline(never)
-    private func makeUnlessDate<Value: Decodable>(_ type: Value.Type) throws -> Value {
-        let value = try initialize(type)
-        guard let seconds = source.read(index, { try? $0.readDouble() }),
-            source.settings.mode.foreignTypes?.dates(in: value, extraValues: 0)[seconds] != nil
-        else { return value }
-        throw corrupted(MessagePackValueError.numericDate.reason, at: offset, path: codingPath)
     }
 
     // MARK: Containers
@@ -225,10 +233,11 @@ final class ValueDecoder: Decoder {
     }
 
     func unkeyedContainer() throws -> any UnkeyedDecodingContainer {
+        // With most types of keys, a dictionary asks for alternating keys and values, as a map has them.
+        let isMap = source.kind(index) == .map && valueType.map(isDictionary) == true
+        if source.settings.mode.isSerde, !isMap, let halves = try durationHalves() { return halves }
         do {
             let decoder = source.kind(index) == .binary ? try numbers() : self
-            // With most types of keys, a dictionary asks for alternating keys and values, as a map has them.
-            let isMap = source.kind(index) == .map && valueType.map(isDictionary) == true
             decoder.elementCount = try decoder.enter(isArray: !isMap) * (isMap ? 2 : 1)
             return UnkeyedDecoder(decoder: decoder)
         } catch {
@@ -243,6 +252,22 @@ final class ValueDecoder: Decoder {
         return try source.read(index) { (reader) throws(MessagePackError) in
             try isArray ? reader.readArrayHeader() : reader.readMapHeader()
         }
+    }
+
+    /// Rust's duration as the array that `Duration(from:)` expects. A first attempt converts only a map,
+    /// because an array may be just two integers.
+    @inline(never)
+    private func durationHalves() throws -> (any UnkeyedDecodingContainer)? {
+        var offset = offset
+        guard source.durations?[index] ?? (source.kind(index) == .map),
+            let duration = try? source.input.read(Duration.self, at: &offset, depth: depth) as Duration
+        else { return nil }
+        note(.duration(duration))
+        let array = try MessagePackEncoder().encode(duration)
+        let input = DecodingInput(bytes: array, settings: MessagePackDecoder())
+        let decoder = ValueDecoder(try DecodingSource(input, array.indices), index: 0, depth: 0)
+        decoder.parent = self
+        return try decoder.unkeyedContainer()
     }
 
     private func numbers() throws(MessagePackError) -> ValueDecoder {

@@ -9,8 +9,8 @@ final class ValueEncoder: Encoder {
     private var spare: ValueEncoder?
     /// Set if the whole value is one `Double`, which may have come from a wrapped `Date`.
     private var onlyNumber: Double?
-    /// The same for the values that this one wrote through `superEncoder`.
-    private var lentNumbers: [(head: Int, seconds: Double)] = []
+    /// The same for what this value wrote through `superEncoder`, and for what may be a `Duration`.
+    private var wrapped: [(head: Int, value: WrappedValue)] = []
     /// The last type found to be just a number, so that an array of them is inspected once.
     private var numberType: Any.Type?
     /// The value's type, or nil for a nested container.
@@ -143,14 +143,18 @@ final class ValueEncoder: Encoder {
     func put(_ value: Double) { buffer.put(in: head) { $0.write(value) } }
     func put(_ value: String) { buffer.put(in: head, value) }
 
-    /// Records that this encoder's whole value is `number`, with the nearest encoder that knows its value.
+    /// Records that this encoder's whole value is `number`.
     func noteOnly(_ number: Double) {
         if valueType != nil {
             onlyNumber = number
         } else if buffer.settings.mode.isInteroperable {
-            let owner = sequence(first: self) { $0.parent }.first { $0.valueType != nil }
-            owner?.lentNumbers.append((head, number))
+            note(.number(number))
         }
+    }
+
+    /// Records what this encoder has written with the nearest encoder that knows its value.
+    func note(_ value: WrappedValue) {
+        sequence(first: self) { $0.parent }.first { $0.valueType != nil }?.wrapped.append((head, value))
     }
 
     func put(_ value: some FixedWidthInteger) {
@@ -189,34 +193,47 @@ final class ValueEncoder: Encoder {
         valueType = Value.self
         try value.encode(to: self)
         if let seconds = onlyNumber.take() { try replaceWrappedDate(in: value, seconds: seconds) }
-        if !lentNumbers.isEmpty { try replaceLentDates(in: value) }
+        if !wrapped.isEmpty { try replaceWrapped(in: value) }
     }
 
     /// A wrapper that calls `Date.encode(to:)` itself shows the encoder only the seconds since 2001.
     @inline(never)
     private func replaceWrappedDate<Value>(in value: Value, seconds: Double) throws {
-        guard let foreign = buffer.settings.mode.foreignTypes, numberType != Value.self else { return }
-        guard let date = foreign.dates(in: value, extraValues: 0)[seconds] else {
-            if _isPOD(Value.self), MemoryLayout<Value>.size <= 8 { numberType = Value.self }
-            return
+        guard buffer.settings.mode.isInteroperable, numberType != Value.self else { return }
+        wrapped.append((head, .number(seconds)))
+        let isNumber = try !replaceWrapped(in: value)
+        if isNumber, buffer.settings.allowsOpaqueWrappers, _isPOD(Value.self), MemoryLayout<Value>.size <= 8 {
+            numberType = Value.self
         }
-        try replaceNumber(with: date)
     }
 
-    @inline(never)
-    private func replaceLentDates<Value>(in value: Value) throws {
-        defer { lentNumbers = [] }
+    /// Writes the dates and durations among `wrapped` again in the mode's forms. Returns whether `value`
+    /// stores any date.
+    @inline(never) @discardableResult
+    private func replaceWrapped<Value>(in value: Value) throws -> Bool {
+        let written = wrapped
+        wrapped = []
         let extraValues = 8 * (buffer.pieces.count - head)
-        let dates = buffer.settings.mode.foreignTypes?.dates(in: value, extraValues: extraValues)
-        for (head, seconds) in lentNumbers {
-            if let date = dates?[seconds] { try child(at: head, nil).replaceNumber(with: date) }
+        let contents = WrapperContents(of: value, buffer.settings.mode, extraValues: extraValues)
+        let numbers = buffer.settings.allowsOpaqueWrappers ? nil : contents.numbers()
+        for (head, wrapped) in written {
+            let original: (any Encodable)?
+            switch wrapped {
+            case .number(let seconds): original = contents.dates[seconds]
+            case .halves(let high, let low):
+                guard buffer.pieces[head].count == 2 else { continue }
+                let duration = Duration(high: high, low: low)
+                original = contents.durations.contains(duration) ? duration : nil
+            }
+            if let original {
+                buffer.erase(head)
+                try child(at: head, nil).encodeOnly(original)
+            } else if let numbers, !wrapped.isAmong(numbers) {
+                let reason = WrappedValue.opaqueReason(Value.self)
+                throw located(unencodable(Value.self, reason), Value.self, under: codingPath)
+            }
         }
-    }
-
-    private func replaceNumber(with date: any Encodable) throws {
-        buffer.pieces[head].start = buffer.pieces[head].end
-        buffer.pieces[head].shape = .nothing
-        try encodeOnly(date)
+        return !contents.dates.isEmpty
     }
 
     @inline(__always)
