@@ -292,6 +292,16 @@ struct MessagePackCodingTests {
         #expect(failure([String: String].self, map(names))?.cause?.kind == .duplicateKey)
     }
 
+    @Test(
+        "a short key is the same key with a long header", arguments: [[0xd9, 1], [0xda, 0, 1]] as [[UInt8]])
+    func longHeaders(header: [UInt8]) throws {
+        struct Keys: Decodable, Equatable { var a, b: Int }
+        let long = header + [0x61, 1]
+        #expect(try MessagePackDecoder().decode(from: [0x82] + long + [0xa1, 0x62, 2]) == Keys(a: 1, b: 2))
+        #expect(failure(Keys.self, [0x82] + long + [0xa1, 0x61, 2])?.cause?.kind == .duplicateKey)
+        #expect(failure(Keys.self, [0x82, 0xa1, 0x61, 2] + long)?.cause?.kind == .duplicateKey)
+    }
+
     @Test("decoding a recursive type from MessagePack fails at the depth limit")
     func depth() throws {
         struct Chain: Codable { var next: [Chain] }

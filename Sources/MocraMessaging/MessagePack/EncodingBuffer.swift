@@ -32,7 +32,7 @@ final class EncodingBuffer {
 
     var pieces: Scratch<Piece>
     /// The heads of nested containers, which a value may ask for again.
-    var nested: [NestedContainer: Int] = [:]
+    var nested = [NestedContainer: Int]()
     /// The first error from a container method that cannot throw. `encode` throws it at the end.
     var failure: (any Error)?
     private var output: EncodingOutput
@@ -71,7 +71,7 @@ final class EncodingBuffer {
     var settings: MessagePackEncoder { @inline(__always) _read { yield output.settings } }
 
     /// Adds a piece to the end of a value, and returns its index.
-    @discardableResult
+    @discardableResult @inline(__always)
     func extend(_ head: Int, with shape: Shape = .single) -> Int {
         let tail = pieces[head].tail
         let index = pieces.count
@@ -79,6 +79,13 @@ final class EncodingBuffer {
         pieces[tail].next = index
         pieces[head].tail = index
         return index
+    }
+
+    /// Starts a nested value at the end of a value, and returns its head.
+    func reserve(in head: Int) -> Int {
+        let nested = extend(head, with: .nothing)
+        extend(head)
+        return nested
     }
 
     /// Adds what `write` writes to the end of a value, unless it throws.
@@ -95,20 +102,27 @@ final class EncodingBuffer {
     /// Stores a short string, as most keys are, straight from its registers.
     func put(in head: Int, _ text: String) {
         let used = output.bytes.count
-        let tail = pieces[head].tail
-        guard let words = text.shortWords, output.bytes.capacity &- used > 16, pieces[tail].end == used else {
+        guard let words = text.shortWords, output.bytes.capacity &- used > 16 else {
             return put(in: head, long: text)
         }
+        let tail = pieces[head].tail
+        guard pieces[tail].end == used else { return put(in: head, resumed: text) }
         let count = UInt8(truncatingIfNeeded: words.high >> 56) & 0x0f
         let start = unsafe UnsafeMutableRawPointer(output.bytes.base + used)
-        output.bytes.count = used &+ 1 &+ Int(count)
         pieces[tail].end = used &+ 1 &+ Int(count)
+        output.bytes.count = used &+ 1 &+ Int(count)
         unsafe start.storeBytes(of: MessagePackMarker.stringMin | count, as: UInt8.self)
         unsafe start.storeBytes(of: words, toByteOffset: 1, as: (UInt64, UInt64).self)
     }
 
     @inline(never)
     private func put(in head: Int, long text: String) { put(in: head) { $0.write(text) } }
+
+    @inline(never)
+    private func put(in head: Int, resumed text: String) {
+        _ = resume(head)
+        put(in: head, text)
+    }
 
     func put(in head: Int, binary: some MessagePackBytes) throws {
         let count = binary.count

@@ -38,6 +38,14 @@ struct FieldIndex {
     mutating func find(_ key: some CodingKey, in source: DecodingSource) -> Int? {
         guard !isPositional, hashed == nil else { return findIndexed(key, in: source) }
         var name = key.stringValue
+        if let wanted = name.shortWords, cursor < end, let found = shortKey(cursor, in: source),
+            found == wanted
+        {
+            let value = cursor &+ 1
+            let next = source.values[value].next
+            cursor = next == end ? first : next
+            return value
+        }
         return name.withUTF8 { unsafe find(name: $0.span, in: source) }
     }
 
@@ -108,6 +116,19 @@ struct FieldIndex {
         return nil
     }
 
+    /// The words of the key at `index`, if it is a short ASCII string, as most keys are.
+    @inline(__always)
+    private func shortKey(_ index: Int, in source: DecodingSource) -> (low: UInt64, high: UInt64)? {
+        let offset = source.values[index].offset
+        return unsafe source.bytes.withUnsafeBufferPointer { bytes in
+            // The source has checked that each value is within its bytes.
+            let length = unsafe Int(bytes[offset] &- MessagePackMarker.stringMin)
+            guard length < 16 else { return nil }
+            let name = unsafe UnsafeBufferPointer(start: bytes.baseAddress! + offset + 1, count: length)
+            return unsafe String(shortASCII: name.span)?.shortWords
+        }
+    }
+
     /// Whether the string key at `index` equals `name`. The key ends where its value starts.
     @inline(__always)
     private func isKey(_ index: Int, _ name: Span<UInt8>, in source: DecodingSource) -> Bool {
@@ -127,26 +148,42 @@ struct FieldIndex {
 
     /// Returns false if a key is not a valid string, or is repeated.
     private func hasDistinctStringKeys(in source: DecodingSource) -> Bool {
-        let bytes = source.bytes
-        var reader = MessagePackReader(bytes.span)
-        // One bit for each key's length and last byte, so that most keys need no comparison.
+        // One bit for each key's hash, so that most keys need no comparison.
         var seen: UInt64 = 0
         var index = first
         while index < end {
-            reader.position = source.values[index].offset
-            guard let name = try? reader.readUncheckedStringBytes(),
-                String(shortASCII: name) != nil || isUTF8(name)
+            guard
+                let hash = shortKey(index, in: source).map({ $0.low ^ $0.high })
+                    ?? longKeyHash(index, in: source)
             else { return false }
-            let bit: UInt64 = 1 &<< UInt64(name.isEmpty ? 0 : name.count &* 11 &+ Int(name[name.count - 1]))
-            var earlier = seen & bit == 0 ? index : first
-            while earlier < index {
-                if isKey(earlier, name, in: source) { return false }
-                earlier = nextKey(earlier, in: source)
-            }
+            let bit: UInt64 = 1 &<< ((hash &* 0x9e37_79b9_7f4a_7c15) &>> 58)
+            if seen & bit != 0, isRepeated(index, in: source) { return false }
             seen |= bit
-            index = nextKey(index, in: source)
+            index = source.values[index &+ 1].next
         }
         return true
+    }
+
+    /// Nil if the key is not a valid string. A short key with a long header has the hash of its usual form.
+    @inline(never)
+    private func longKeyHash(_ index: Int, in source: DecodingSource) -> UInt64? {
+        source.read(index) { reader in
+            guard let name = try? reader.readStringBytes() else { return nil }
+            if let (low, high) = String(shortASCII: name)?.shortWords { return low ^ high }
+            return name.isEmpty ? 0 : UInt64(name.count) &<< 8 | UInt64(name[name.count - 1])
+        }
+    }
+
+    @inline(never)
+    private func isRepeated(_ index: Int, in source: DecodingSource) -> Bool {
+        source.read(index) { reader in
+            guard let name = try? reader.readUncheckedStringBytes() else { return true }
+            var earlier = first
+            while earlier < index, !isKey(earlier, name, in: source) {
+                earlier = nextKey(earlier, in: source)
+            }
+            return earlier < index
+        }
     }
 
     private func hashKeys(count: Int, in source: DecodingSource) throws(MessagePackError) -> [MapKey: Int] {

@@ -62,7 +62,7 @@ public struct MessagePackDecoder: Sendable {
         } catch {
             throw located(error, type, under: [])
         }
-        return try ValueDecoder(source, index: 0, depth: 0).decode(type, at: 0, nil)
+        return try ValueDecoder(source, index: 0, depth: 0).decodeIndirect(type)
     }
 
     /// Copies `input` and decodes it.

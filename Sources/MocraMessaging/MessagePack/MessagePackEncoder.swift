@@ -57,7 +57,7 @@ public struct MessagePackEncoder: Sendable {
     func encodeWithContainers(_ value: some Encodable, isNested: Bool) throws -> [UInt8] {
         try EncodingBuffer.collect(self) { buffer in
             let encoder = ValueEncoder(buffer, head: 0)
-            try encoder.encodeOnly(value)
+            try encoder.encodeOnly(value, mayBeDirect: isNested)
             guard isNested || encoder.shape != .nothing else {
                 throw EncodingError.invalidValue(
                     value,

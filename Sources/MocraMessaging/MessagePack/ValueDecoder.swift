@@ -105,6 +105,13 @@ final class ValueDecoder: Decoder {
         }
     }
 
+    /// Decodes this value, whose type is known not to be `MessagePackCodable`.
+    @inline(__always)
+    func decodeIndirect<Value: Decodable>(_ type: Value.Type) throws -> Value {
+        try source.settings.mode.foreignTypes?.handles(type) == true
+            ? decodeForeign(type, at: index, nil) : make(type)
+    }
+
     /// Not inlined, because every caller would then look up the metadata of `Value?`.
     @inline(never)
     private func decodeForeign<Value: Decodable>(

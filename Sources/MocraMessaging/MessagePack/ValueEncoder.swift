@@ -68,7 +68,7 @@ final class ValueEncoder: Encoder {
     }
 
     /// An encoder for a value that is nested at the current position.
-    func inner(_ key: consuming any CodingKey) -> ValueEncoder { child(at: reserve(), key) }
+    func inner(_ key: consuming any CodingKey) -> ValueEncoder { child(at: buffer.reserve(in: head), key) }
 
     /// The encoder of a nested container, which `make` starts unless it was requested before.
     func nested(_ shape: EncodingBuffer.Shape, _ key: any CodingKey, make: () -> ValueEncoder) -> ValueEncoder
@@ -90,11 +90,6 @@ final class ValueEncoder: Encoder {
         return encoder
     }
 
-    private func reserve() -> Int {
-        defer { buffer.extend(head) }
-        return buffer.extend(head, with: .nothing)
-    }
-
     // MARK: Structs as arrays
 
     var isPositional: Bool { fieldKeys != nil }
@@ -114,7 +109,7 @@ final class ValueEncoder: Encoder {
             return self
         }
         while count < position {
-            skippedFields.append((count, reserve()))
+            skippedFields.append((count, buffer.reserve(in: head)))
             _ = nextElement()
         }
         if count == position { return nextElement() }
@@ -178,10 +173,10 @@ final class ValueEncoder: Encoder {
         spare = encoder
     }
 
-    /// Writes this encoder's own value.
-    func encodeOnly<Value: Encodable>(_ value: Value) throws {
+    /// Writes this encoder's own value. `mayBeDirect` is false if the caller has looked its type up.
+    func encodeOnly<Value: Encodable>(_ value: Value, mayBeDirect: Bool = true) throws {
         do {
-            if try putForeign(value) || putDirect(value) { return begin(.single) }
+            if try putForeign(value) || mayBeDirect && putDirect(value) { return begin(.single) }
         } catch {
             throw located(error, Value.self, under: codingPath)
         }
