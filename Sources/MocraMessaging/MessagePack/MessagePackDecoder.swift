@@ -23,6 +23,11 @@ public struct MessagePackDecoder: Sendable {
     /// Whether a number may stand for a `Date`, although it does not name its epoch or unit. The standard
     /// mode has no other form, and ignores this. The default is true, except in the serde mode.
     public var readsDatesFromNumbers: Bool
+    /// Whether a type may read a lone `Double`, or what may be Rust's duration, without storing it. It may be
+    /// calling `Date(from:)` or `Duration(from:)`, which would misread the value.
+    ///
+    /// If false, `Date(from:)` also refuses a number. The standard mode ignores this.
+    public var allowsOpaqueWrappers = true
 
     let mode: MessagePackMode
 
@@ -57,7 +62,7 @@ public struct MessagePackDecoder: Sendable {
         } catch {
             throw located(error, type, under: [])
         }
-        return try ValueDecoder(source, index: 0, depth: 0).decode(type, at: 0, nil)
+        return try ValueDecoder(source, index: 0, depth: 0).decodeIndirect(type)
     }
 
     /// Copies `input` and decodes it.
