@@ -59,13 +59,22 @@ enum BriefHelp {
         let lines = full.split(separator: "\n", omittingEmptySubsequences: false)
         if lines.count <= screen.lines, lines.allSatisfy({ $0.count <= screen.columns }) { return full }
         let help = root.helpMessage(for: command, columns: 100_000).split(separator: "\n")
-        let examples = help.filter { $0.hasPrefix("Example: ") && $0.count <= screen.columns + 7 }.prefix(3)
-        let head = [clipped(command.configuration.abstract[...]), "", usage(of: command, name, help), ""]
-        var foot = examples.map { "  " + $0.dropFirst("Example: ".count) }
-        foot = (foot.isEmpty ? [] : [""] + foot) + ["", "For everything else, run \(name) --help."]
-        let body =
+        let head = wrapped(command.configuration.abstract[...]) + ["", usage(of: command, name, help), ""]
+        var more = ["For everything else, run \(name) --help."]
+        if command == CrawlCommand.self {
+            let topics = HelpTopic.all(in: full).map(\.name).joined(separator: " ")
+            let text = "Run \(name) --help for all options, or \(root._commandName) help TOPIC for one group"
+            more = wrapped("\(text): \(topics)."[...])
+        }
+        let examples = help.filter { $0.hasPrefix("Example: ") && $0.count <= screen.columns + 7 }
+            .prefix(more.count > 1 ? 2 : 3).map { "  " + String($0.dropFirst("Example: ".count)) }
+        let foot = (examples.isEmpty ? [] : [""] + examples) + [""] + more
+        var rows =
             command.configuration.subcommands.isEmpty ? options(of: command, help) : subcommands(of: command)
-        return (head + body.prefix(screen.lines - head.count - foot.count) + foot).joined(separator: "\n")
+        while !rows.isEmpty, head.count + rows.joined().count + foot.count > screen.lines {
+            rows.removeLast()
+        }
+        return (head + Array(rows.joined()) + foot).joined(separator: "\n")
     }
 
     private static func usage(of command: any ParsableCommand.Type, _ name: String, _ help: [Substring])
@@ -76,8 +85,8 @@ enum BriefHelp {
         return "USAGE: \(name) [<options>]" + arguments.joined()
     }
 
-    /// Each option with the start of its description.
-    private static func options(of command: any ParsableCommand.Type, _ help: [Substring]) -> [String] {
+    /// The lines of each option, with the first sentence of its description.
+    private static func options(of command: any ParsableCommand.Type, _ help: [Substring]) -> [[String]] {
         var rows: [(label: Substring, text: Substring)] = []
         for (index, line) in help.enumerated() where line.hasPrefix("  -") {
             let end = line.dropFirst(2).firstRange(of: "  ")?.lowerBound ?? line.endIndex
@@ -99,32 +108,39 @@ enum BriefHelp {
             }
             let start = text[..<(ends.min() ?? text.endIndex)]
             let gap = String(repeating: " ", count: max(2, nameColumns - label.count))
-            return clipped(label + gap + (start.last == "." ? start.dropLast() : start))
+            return wrapped(
+                start.last == "." ? start : start + ".", after: String(label) + gap, indent: nameColumns)
         }
     }
 
-    private static func subcommands(of command: any ParsableCommand.Type) -> [String] {
+    private static func subcommands(of command: any ParsableCommand.Type) -> [[String]] {
         let configuration = command.configuration
         guard !configuration.groupedSubcommands.isEmpty else {
             return configuration.subcommands.map { subcommand in
                 let gap = String(repeating: " ", count: max(2, 16 - subcommand._commandName.count))
-                return clipped("  \(subcommand._commandName)\(gap)\(subcommand.configuration.abstract)")
+                let label = "  \(subcommand._commandName)\(gap)"
+                return wrapped(subcommand.configuration.abstract[...], after: label, indent: label.count)
             }
         }
-        return configuration.groupedSubcommands.flatMap { group in
-            var lines = [group.name + ":"]
-            for name in group.subcommands.map({ $0._commandName }) {
-                if lines[lines.count - 1].count + name.count >= screen.columns { lines.append(" ") }
-                lines[lines.count - 1] += " " + name
-            }
-            return lines
+        return configuration.groupedSubcommands.map { group in
+            let names = group.subcommands.map { $0._commandName }.joined(separator: " ")
+            return wrapped(names[...], after: group.name + ": ", indent: 2)
         }
     }
 
-    /// Cuts a line after a word.
-    private static func clipped(_ line: Substring) -> String {
-        guard line.count > screen.columns else { return String(line) }
-        let start = line.prefix(screen.columns - 1)
-        return start[..<(start.lastIndex(of: " ") ?? start.endIndex)] + " …"
+    /// Breaks `text` between words. The first line starts with `label`, and the others with `indent` spaces.
+    private static func wrapped(_ text: Substring, after label: String = "", indent: Int = 0) -> [String] {
+        var lines: [String] = []
+        var line = label
+        for (index, word) in text.split(separator: " ").enumerated() {
+            if index > 0, line.count + 1 + word.count > screen.columns {
+                lines.append(line)
+                line = String(repeating: " ", count: indent)
+            } else if index > 0 {
+                line += " "
+            }
+            line += word
+        }
+        return lines + [line]
     }
 }

@@ -7,7 +7,7 @@ package struct ContentOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             """
-            Add each page's main content as text, markdown or html, with its metadata and a hash. PDFs need \
+            Add each page's main content: text, markdown or html, with its metadata and a hash. PDFs need \
             pdftotext, and DOCX, ODT and EPUB files need pandoc.
             """, valueName: "format"))
     var content: String?

@@ -19,8 +19,8 @@ struct CookieOptions: ParsableArguments {
     var cookie: [String] = []
     @Option(
         help: ArgumentHelp(
-            "Load a cookies.txt or JSON export from curl, wget or a browser extension. Repeatable."
-                + " Implies --cookies.",
+            "Load cookies from a file: a cookies.txt or JSON export from curl, wget or a browser extension."
+                + " Repeatable. Implies --cookies.",
             valueName: "file"))
     var cookieFile: [String] = []
 

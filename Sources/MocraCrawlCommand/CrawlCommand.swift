@@ -15,23 +15,16 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             Ctrl-C finishes the requests in flight and prints the summary; a second Ctrl-C stops at once.
 
             The crawl's state is stored in .mocra/HOST. After a stop or a crash, --resume continues it, and \
-            an output file has each item exactly once. Standard output and pipes may repeat the last items. \
-            Without a URL, the modules of the --config file run.
+            an output file has each item exactly once. Standard output and pipes may repeat the last items, \
+            with the same _mocra_id. Without a URL, the modules of the --config file run.
+
+            `mocra help TOPIC` shows one group of options with examples, such as `mocra help output`.
 
             Example: mocra crawl docs.example.org -o pages.jsonl --depth 3 --delay 250
             Example: mocra crawl https://docs.example.org/ --content markdown -o pages.jsonl
-            Example: mocra crawl https://example.org/ --save files --save-type pdf,image
-            Example: mocra crawl https://example.org/ --check-links
             Example: mocra crawl --module books.toml -o books.csv
-            Example: mocra crawl --spider shop.py -o products.parquet
-            Example: mocra crawl --resume .mocra/docs.example.org
-            Example: mocra crawl --from urls.txt -o - | jq -r .title
             Example: mocra crawl --from domains.csv --list -o homepages.jsonl
-            Example: mocra crawl https://docs.example.org/ -o pages.csv --fields url,title -o pages.warc.gz
-            Example: mocra crawl https://shop.example.org/ --select 'price=css:.price::text'
-            Example: mocra crawl https://forum.example.org/ --cookie-file cookies.txt
-            Example: mocra crawl https://docs.example.org/ --changes -o 'changes-{time}.jsonl'
-            Example: mocra crawl https://shop.example.org/ --every '0 3 * * *' -o 'prices-{time}.jsonl'
+            Example: mocra crawl --resume .mocra/docs.example.org
             """)
 
     @Argument(help: ArgumentHelp("Seed URLs or domains.", valueName: "url"))
@@ -46,8 +39,9 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     @OptionGroup(title: "Politeness") var politeness: PolitenessOptions
     @OptionGroup(title: "Requests") var session: SessionOptions
     @OptionGroup(title: "Requests") var pages: PageOptions
-    @OptionGroup(title: "Requests") var connection: ConnectionOptions
-    @OptionGroup(title: "Response cache") var cacheOptions: CacheOptions
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup(title: "Settings") var threads: ThreadOptions
+    @OptionGroup(title: "Cache") var cacheOptions: CacheOptions
     @OptionGroup(title: "Scheduling") var schedule: ScheduleOptions
     @OptionGroup(title: "Recrawling") var changeOptions: ChangeOptions
     @OptionGroup(title: "Jobs and nodes") var jobOptions: JobFlags
@@ -190,7 +184,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         // A resumed crawl's stored plan already names its module.
         let goesOn = !storage.fresh && storage.resume.map { CrawlState.exists($0) } ?? false
         if !goesOn { try plan.adoptSpiderFeeds() }
-        if let config = connection.config, plan.module == nil, named.isEmpty, !goesOn,
+        if let config = connection.settings.config, plan.module == nil, named.isEmpty, !goesOn,
             try CrawlPlan.checkedLayers(config).hasModules
         {
             plan.module = config

@@ -13,8 +13,8 @@ extension CrawlCommand {
         var from: [String] = []
         @Flag(
             help: """
-                Fetch exactly the inputs of --from, and write one row for each. Follows redirects to any \
-                host, and follows no links.
+                Fetch exactly the inputs of --from. Writes one row for each, follows redirects to any host, \
+                and follows no links.
                 """)
         var list = false
         @Flag(
@@ -45,7 +45,7 @@ extension CrawlCommand {
         @Option(
             parsing: .unconditionalSingleValue,
             help: ArgumentHelp(
-                "Follow only links whose URL matches this regular expression (no spaces). Repeatable.",
+                "Follow only links whose URL matches. The expression cannot contain spaces. Repeatable.",
                 valueName: "regex"))
         var include: [String] = []
         @Option(
@@ -83,12 +83,12 @@ extension CrawlCommand {
         var skipNofollow: Bool = false
         @Option(
             parsing: .unconditional,
-            help: ArgumentHelp("Maximum number of links to follow from a seed URL.", valueName: "steps"))
+            help: ArgumentHelp("Follow at most this many links from a seed URL.", valueName: "steps"))
         var depth: String?
         @Option(
             parsing: .unconditional,
             help: ArgumentHelp(
-                "Maximum URLs to fetch, including redirects. The count carries over on resume.",
+                "Fetch at most this many URLs. Redirects count, and the count carries over on resume.",
                 valueName: "count"))
         var maxPages: String?
         @Option(
@@ -103,18 +103,21 @@ extension CrawlCommand {
         @Option(
             name: .shortAndLong,
             help: ArgumentHelp(
-                """
-                Where to write items (default: - for standard output). A .jsonl or .csv file may end in \
-                .gz or .zst for compression; a new crawl replaces it once a page has succeeded. \
-                A .warc.gz file archives the responses, \
-                a URL receives items as POST requests, and postgres:TABLE stores them as rows. \
-                kafka://HOST/TOPIC and nats://HOST/SUBJECT publish them to a broker, as do \
-                amqp://HOST/QUEUE, mqtt://HOST/TOPIC and redis://HOST/STREAM. A .sqlite or .db file and \
-                mysql://HOST/DATABASE/TABLE add rows to a table. A .parquet file has typed columns. \
-                s3://BUCKET/items.parquet uploads parts, in any of the file formats. \
-                After a crash, standard output and pipes may repeat an item with the same _mocra_id. \
-                Repeatable.
-                """, valueName: "file"))
+                "Write items to this file or service (default: - for standard output). Repeatable.",
+                discussion: """
+                    items.jsonl, items.csv       May end in .gz or .zst. A new crawl
+                                                 replaces it once a page has succeeded.
+                    items.parquet                Typed columns
+                    pages.warc.gz                An archive of the responses
+                    items.sqlite, items.db       Rows of a table
+                    postgres:TABLE               Rows of a table
+                    mysql://HOST/DATABASE/TABLE  Rows of a table
+                    https://HOST/PATH            POST requests
+                    kafka://HOST/TOPIC           Messages; also nats://HOST/SUBJECT,
+                                                 amqp://HOST/QUEUE, mqtt://HOST/TOPIC
+                                                 and redis://HOST/STREAM
+                    s3://BUCKET/items.parquet    Parts, in any of the file formats
+                    """, valueName: "file"))
         var output: [String] = []
         @Option(
             help: ArgumentHelp(
@@ -172,8 +175,8 @@ extension CrawlCommand {
         @Option(
             help: ArgumentHelp(
                 """
-                Resume the crawl in this directory with its seed URLs and flags, or start one there if it \
-                has none.
+                Resume the crawl in this directory. It keeps its seed URLs and flags. If the directory has \
+                no crawl, one starts there.
                 """, valueName: "directory"))
         var resume: String?
         @Flag(
@@ -204,7 +207,8 @@ extension CrawlCommand {
     struct PolitenessOptions: ParsableArguments {
         @Option(
             parsing: .unconditional,
-            help: ArgumentHelp("Milliseconds between requests to one host (default: 1000).", valueName: "ms"))
+            help: ArgumentHelp(
+                "Wait this long between requests to one host (default: 1000).", valueName: "ms"))
         var delay: String?
         @Option(
             parsing: .unconditional,
@@ -213,6 +217,9 @@ extension CrawlCommand {
         @Option(
             help: ArgumentHelp("Whether to obey or ignore robots.txt (default: obey).", valueName: "mode"))
         var robots: String?
+    }
+
+    struct ThreadOptions: ParsableArguments {
         @Option(
             parsing: .unconditional,
             help: ArgumentHelp("Number of I/O threads (default: one per usable CPU).", valueName: "count"))

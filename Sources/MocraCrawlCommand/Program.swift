@@ -24,6 +24,9 @@ package enum Program {
         raiseDescriptorLimit()
         limitAllocator()
         do {
+            if let text = try HelpTopic.text(of: root, words: Array(CommandLine.arguments.dropFirst())) {
+                return print(text)
+            }
             var command = try root.parseAsRoot()
             try useSuffixList()
             if var command = command as? any AsyncParsableCommand {

@@ -2,15 +2,42 @@
 package import ArgumentParser
 internal import MocraEngine
 
-/// How a command connects to sites, and who it says that it is.
+/// How a command connects to sites, and who it says that it is. Give this group no title, which would replace
+/// those of its parts.
 package struct ConnectionOptions: ParsableArguments {
+    @OptionGroup(title: "Requests") var agent: AgentOptions
+    @OptionGroup(title: "Network") package var network: NetworkOptions
+    @OptionGroup(title: "Settings") package var settings: SettingsOptions
+
+    package init() {}
+
+    package func apply(to plan: inout CrawlPlan) {
+        plan.userAgent = agent.userAgent
+        plan.identity = agent.identity
+        plan.proxies = network.proxy.isEmpty ? nil : network.proxy
+        plan.caFile = network.caFile
+        plan.allowPrivate = network.allowPrivate
+        plan.dnsServers = CrawlPlan.joined(network.dnsServer)
+        plan.resolve = CrawlPlan.joined(network.resolve)
+        plan.maxBandwidth = network.maxBandwidth
+        plan.config = settings.config
+        plan.set = settings.set
+    }
+}
+
+/// Who a command says that it is.
+struct AgentOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "The User-Agent header. Its first word selects the rules in robots.txt.", valueName: "text"))
+            "Send this User-Agent. Its first word selects the rules in robots.txt.", valueName: "text"))
     var userAgent: String?
     @Option(
         help: ArgumentHelp("Sign every request with this file from mocra identity new.", valueName: "file"))
     var identity: String?
+}
+
+/// How a command reaches sites.
+package struct NetworkOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             """
@@ -22,7 +49,7 @@ package struct ConnectionOptions: ParsableArguments {
         help: ArgumentHelp(
             "PEM file with the certificate authorities to trust instead of the system's.", valueName: "file"))
     package var caFile: String?
-    @Flag(help: "Allow connections to loopback, private and other non-public addresses.")
+    @Flag(help: "Allow non-public addresses: loopback, private and others.")
     var allowPrivate = false
     @Option(
         parsing: .singleValue,
@@ -42,6 +69,12 @@ package struct ConnectionOptions: ParsableArguments {
             "Download no faster than this, such as 50Mbit or 5MB per second (default: no limit).",
             valueName: "rate"))
     var maxBandwidth: String?
+
+    package init() {}
+}
+
+/// The configuration below a command's flags.
+package struct SettingsOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "Read settings from this TOML or YAML file (see mocra config show)."
@@ -51,24 +84,11 @@ package struct ConnectionOptions: ParsableArguments {
     @Option(
         parsing: .unconditionalSingleValue,
         help: ArgumentHelp(
-            "Set any configuration key, such as download_config.timeout=60. Repeatable.",
+            "Set any configuration key: download_config.timeout=60, for example. Repeatable.",
             valueName: "key=value"))
     package var set: [String] = []
 
     package init() {}
-
-    package func apply(to plan: inout CrawlPlan) {
-        plan.userAgent = userAgent
-        plan.identity = identity
-        plan.proxies = proxy.isEmpty ? nil : proxy
-        plan.caFile = caFile
-        plan.allowPrivate = allowPrivate
-        plan.dnsServers = CrawlPlan.joined(dnsServer)
-        plan.resolve = CrawlPlan.joined(resolve)
-        plan.maxBandwidth = maxBandwidth
-        plan.config = config
-        plan.set = set
-    }
 }
 
 /// The options for rendering and usage purposes. `mocra fetch` prints the raw response, and takes neither.

@@ -88,7 +88,7 @@ actor ScheduledCrawl {
             throw ExitError(ExitError.wrongUse, "--time-zone requires --every with a cron expression")
         }
         if every == "module" {
-            every = try CrawlPlan(module: command.seeds.module ?? command.connection.config).cron()
+            every = try CrawlPlan(module: command.seeds.module ?? command.connection.settings.config).cron()
         }
         let zone: TimeZoneRules?
         do throws(TimeZoneError) {

@@ -45,7 +45,7 @@ struct FetchCommand: AsyncParsableCommand, BrieflyExplained {
     @Flag(name: .customLong("http1"), help: "Do not offer HTTP/2.")
     var http1 = false
     @OptionGroup(title: "Requests") var session: SessionOptions
-    @OptionGroup(title: "Requests") var connection: ConnectionOptions
+    @OptionGroup var connection: ConnectionOptions
 
     func validate() throws {
         guard !http1 || !http2 else { throw ValidationError("--http1 and --http2 cannot be combined") }

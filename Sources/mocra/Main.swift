@@ -13,6 +13,8 @@ struct Mocra: AsyncParsableCommand {
         discussion: """
             Example: mocra crawl https://example.org/ -o pages.jsonl
 
+            `mocra help TOPIC` shows one group of the options of crawl. `mocra crawl -h` lists the topics.
+
             `mocra -V` prints the mocra, kernel and library versions and the I/O driver.
 
             Exit codes:

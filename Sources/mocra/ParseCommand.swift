@@ -30,7 +30,7 @@ struct ParseCommand: AsyncParsableCommand, BrieflyExplained {
     var file: String?
     @OptionGroup(title: "Requests") var session: SessionOptions
     @OptionGroup(title: "Requests") var pages: PageOptions
-    @OptionGroup(title: "Requests") var connection: ConnectionOptions
+    @OptionGroup var connection: ConnectionOptions
     @OptionGroup(title: "Python spiders") var spider: SpiderOptions
     @OptionGroup(title: "Python spiders") var callback: CallbackOptions
 

@@ -4,7 +4,7 @@ internal import Foundation
 internal import MocraCrawlCommand
 internal import MocraEngine
 
-struct ReplayCommand: AsyncParsableCommand {
+struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
     static let configuration = CommandConfiguration(
         commandName: "replay",
         abstract: "Extract items from WARC files, offline.",
@@ -49,6 +49,11 @@ struct ReplayCommand: AsyncParsableCommand {
     @Flag(name: .shortAndLong, help: "Print only warnings and errors.")
     var quiet = false
     @OptionGroup(title: "Content") var contentOptions: ContentOptions
+
+    static let commonOptions: [String] = [
+        "--warc", "--output", "--select", "--module", "--node", "--fields", "--content", "--markdown-dir",
+        "--links", "--quiet",
+    ]
 
     func run() async throws {
         guard !warc.isEmpty else {

@@ -22,17 +22,17 @@ struct RunsCommand: AsyncParsableCommand {
     var cancel = false
     @Flag(
         help: """
-            With --cancel, end a stream's run at once, without results for its tasks. With --delete, also \
+            With --cancel, end a stream's run at once. Its tasks get no results. With --delete, also \
             delete undelivered items.
             """)
     var force: Bool = false
-    @Flag(help: "Continue a run that has ended, such as one whose limit has been raised.")
+    @Flag(help: "Continue a run that has ended: one whose limit has been raised, for example.")
     var resume: Bool = false
-    @Flag(help: "Stop the run, and wait until it has delivered its items. It is kept until it is deleted.")
+    @Flag(help: "Stop the run, and wait for its last items. It is kept until it is deleted.")
     var stop: Bool = false
-    @Flag(help: "Delete a run that has ended, with its queue and its log. Its outputs stay.")
+    @Flag(help: "Delete a run that has ended. Its queue and its log go, and its outputs stay.")
     var delete: Bool = false
-    @Flag(help: "Continue a job that has ended on one node on the cluster's shards.")
+    @Flag(help: "Move a job to the cluster's shards. It must have ended on one node, and continues.")
     var move: Bool = false
     @Flag(help: "Print the job's options, without its secrets.")
     var job: Bool = false

@@ -27,7 +27,7 @@ struct ScrapeCommand: AsyncParsableCommand, BrieflyExplained {
     var frontMatter = false
     @OptionGroup(title: "Requests") var session: SessionOptions
     @OptionGroup(title: "Requests") var pages: PageOptions
-    @OptionGroup(title: "Requests") var connection: ConnectionOptions
+    @OptionGroup var connection: ConnectionOptions
 
     static let commonOptions = [
         "--content", "--whole-page", "--front-matter", "--render", "--header", "--cookie-file",

@@ -22,7 +22,7 @@ struct ServeCommand: AsyncParsableCommand, BrieflyExplained {
         help: ArgumentHelp(
             "Directory for the key and the jobs (default: mocra-data).", valueName: "directory"))
     var dataDir: String?
-    @OptionGroup(title: "Requests") var node: ScrapeNodeOptions
+    @OptionGroup var node: ScrapeNodeOptions
 
     static let commonOptions = [
         "--port", "--data-dir", "--render", "--user-agent", "--proxy", "--allow-private", "--config", "--set",
@@ -46,7 +46,7 @@ struct ServeCommand: AsyncParsableCommand, BrieflyExplained {
 
 /// The settings of the node that `serve` or `mcp` starts.
 struct ScrapeNodeOptions: ParsableArguments {
-    @OptionGroup var pages: PageOptions
+    @OptionGroup(title: "Requests") var pages: PageOptions
     @OptionGroup var connection: ConnectionOptions
 
     private var plan: CrawlPlan {
@@ -59,8 +59,8 @@ struct ScrapeNodeOptions: ParsableArguments {
     /// The first flag that is given, other than `--ca-file`.
     var givenFlag: String? {
         let others = [
-            ("--proxy", !connection.proxy.isEmpty), ("--config", connection.config != nil),
-            ("--set", !connection.set.isEmpty),
+            ("--proxy", !connection.network.proxy.isEmpty), ("--config", connection.settings.config != nil),
+            ("--set", !connection.settings.set.isEmpty),
         ]
         return plan.flags.first { $0.value != nil && $0.flag != "--ca-file" }?.flag
             ?? others.first(where: \.1)?.0
@@ -72,14 +72,14 @@ struct ScrapeNodeOptions: ParsableArguments {
         throws(ExitError)
         -> (ConfigurationLayers, key: String?)
     {
-        var layers = ConfigurationLayers(file: connection.config)
+        var layers = ConfigurationLayers(file: connection.settings.config)
         guard !layers.hasModules else {
             throw ExitError(
                 ExitError.wrongUse, "--config: this command runs no modules: use mocra run with api.scrape")
         }
         _ = try plan.fetchProxies()
         var shared = plan.flags.map { (key: $0.key, value: $0.value, flag: $0.flag) }
-        for (index, proxy) in connection.proxy.enumerated() {
+        for (index, proxy) in connection.network.proxy.enumerated() {
             shared.append(("proxy.direct.\(index).url", proxy, "--proxy"))
         }
         let own: [(key: String, value: String?, flag: String)] = [
@@ -93,7 +93,7 @@ struct ScrapeNodeOptions: ParsableArguments {
         for case (let key, let value?, let flag) in shared + own + flags {
             try Self.set(key, value, flag, in: &layers)
         }
-        try layers.set(connection.set)
+        try layers.set(connection.settings.set)
         let configuration = layers.configuration
         guard configuration.api.apiKey == nil, configuration.api.apiKeyFile == nil else {
             return (layers, nil)

@@ -21,7 +21,7 @@ struct ShellCommand: AsyncParsableCommand, BrieflyExplained {
     var url: String
     @OptionGroup(title: "Requests") var session: SessionOptions
     @OptionGroup(title: "Requests") var pages: PageOptions
-    @OptionGroup(title: "Requests") var connection: ConnectionOptions
+    @OptionGroup var connection: ConnectionOptions
 
     static let commonOptions = [
         "--render", "--header", "--cookie-file", "--user-agent", "--proxy", "--allow-private", "--set",

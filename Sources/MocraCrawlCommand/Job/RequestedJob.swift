@@ -8,7 +8,7 @@ extension CrawlCommand {
     func requestedJob() throws -> CrawlJob {
         var plan = CrawlPlan(
             depth: scope.depth, maxPages: scope.maxPages, allowHost: scope.allowHost, delay: politeness.delay,
-            concurrency: politeness.concurrency, loops: politeness.loops, diskReserve: storage.diskReserve,
+            concurrency: politeness.concurrency, loops: threads.loops, diskReserve: storage.diskReserve,
             robots: politeness.robots, sitemap: seeds.sitemap, select: items.select, fields: items.fields,
             rotate: items.rotate, rotateTime: items.rotateTime, outputSecret: items.outputSecret)
         plan.namedOutputs = items.output

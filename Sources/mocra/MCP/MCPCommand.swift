@@ -17,7 +17,7 @@ struct MCPCommand: AsyncParsableCommand, BrieflyExplained {
             """)
 
     @OptionGroup var access: NodeAccess
-    @OptionGroup(title: "Requests") var node: ScrapeNodeOptions
+    @OptionGroup var node: ScrapeNodeOptions
 
     static let commonOptions = [
         "--render", "--user-agent", "--proxy", "--allow-private", "--config", "--set", "--api", "--key-file",
@@ -30,7 +30,7 @@ struct MCPCommand: AsyncParsableCommand, BrieflyExplained {
         if let flag = node.givenFlag {
             throw ExitError(ExitError.wrongUse, "\(flag) cannot change the node at --api")
         }
-        address.caFile = node.connection.caFile
+        address.caFile = node.connection.network.caFile
         await MCPServer(MCPTools(address)).serve()
     }
 

@@ -304,11 +304,12 @@ def test_short_help_fits_one_screen(lab: Lab) -> None:
     for words in [[], *([name] for name in names), ["backup", "stream"], ["dlq", "requeue"]]:
         text = run(lab, *words, "-h").stdout
         assert len(text.splitlines()) <= 24 and max(map(len, text.splitlines())) <= 80, text
+        assert "…" not in re.sub("=…", "", text), text
         assert words or all(name in text.split() for name in names), text
     assert all(flag in run(lab, "crawl", "-h").stdout for flag in ("--output", "--resume", "crawl --help"))
     assert "as 'Name: value'" in run(lab, "crawl", "-h").stdout
     assert "Did you mean '--output'?" in run(lab, "crawl", "example.test", "--out", "x", code=2).stderr
-    assert " --select 'price=css:.price::text'\n" in run(lab, "crawl", "--help").stdout
+    assert " --select 'price=css:.price::text'\n" in run(lab, "help", "output").stdout
 
 
 def test_one_page_may_have_a_long_url(lab: Lab) -> None:
