@@ -25,7 +25,7 @@ def test_a_site_in_maintenance_ends_a_list_and_is_not_asked_again_in_that_hour(l
     asked = len(down.requests)
     again = run(lab, "crawl", "--resume", "state", "--retry-failed", "--max-time", "7", "--json", code=4)
     assert len(down.requests) == asked, down.requests
-    assert json.loads(again.stdout)["limited_by"] == "retry_after", again.stdout
+    assert json.loads(again.stdout).get("limited_by") == "backoff", again.stdout
 
 
 def test_a_redirect_or_a_slow_success_does_not_hide_a_long_retry_after(lab):
