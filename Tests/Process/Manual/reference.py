@@ -1,7 +1,8 @@
 """Compares the manual's flags, keys and routes with the binary's.
 
-Other checks cover the generated pages: scripts/generate-cli-reference finds every flag in cli.md, and
-ConfigurationLayersTests every single-valued key in configuration.md.
+Other checks cover the generated pages: scripts/generate-cli-reference finds every flag in cli.md,
+ConfigurationLayersTests every single-valued key in configuration.md, and warning_codes.py every code in
+warnings.md.
 """
 
 import json
@@ -15,7 +16,7 @@ from typing import Any
 
 from harness import ROOT, Lab, run_mocra, site_module
 
-GENERATED = ("cli.md", "configuration.md")
+GENERATED = ("cli.md", "configuration.md", "warnings.md")
 PAGES = {
     path.name: path.read_text()
     # The root's README comes last, so it replaces the manual's index, which has only links.
@@ -34,12 +35,10 @@ KEY_PAGES = {
     ],
     "policy": ["dead-letters.md"],
     "proxy": ["proxies.md"],
-    "sinks": ["node.md", "databases-and-brokers.md", "network-sinks.md", "s3.md"],
+    "sinks": ["node.md", "network-sinks.md", "s3.md"],
 }
 # The pages that name routes of a node.
-NODE_PAGES = (
-    "api.md cluster.md operations.md queues.md shard-operations.md sharding.md shared-cache.md".split()
-)
+NODE_PAGES = "api.md cluster.md operations.md queues.md sharding.md shared-cache.md".split()
 # These look like keys.
 TRACE_SPANS = ("raft.propose", "raft.read")
 # Maps a table's path, such as "modules.nodes.paginate" or "sinks.csv", to its keys.
