@@ -62,6 +62,9 @@ README_ROWS = {
     "[Encode": ("codec", "encode", "ns"),
     "Decode it in place": ("codec", "decode, borrowed", "ns"),
     "Decode it to": ("codec", "decode, owned", "ns"),
+    "Encode your own": ("codec", "nested encode, Codable", "ns"),
+    "Decode that struct": ("codec", "nested decode, Codable", "ns"),
+    "[Crawl with 100 million": ("aged", "100M URLs", "cpu_us_per_page"),
 }
 
 
@@ -171,11 +174,23 @@ def load(path: Path) -> Json | None:
     return result
 
 
+def against_first(result: Json) -> list[Comparison]:
+    """Compares each series with the first, for a benchmark without a peer."""
+    first, *others = result["series"]
+    base = {each["name"]: each for each in first["measures"]}
+    return [
+        Comparison(series["name"], first["name"], each, base[each["name"]])
+        for series in others
+        for each in series["measures"]
+        if each["name"] in base
+    ]
+
+
 def readme_line(line: str, results: Path) -> str:
     """Replaces the last two cells of a known row, which are its ratio and version."""
     for start, (benchmark, workload, measure) in README_ROWS.items():
         if line.startswith(f"| {start}") and (result := load(results / f"{benchmark}.json")):
-            for row in comparisons(result):
+            for row in against_first(result) if benchmark == "aged" else comparisons(result):
                 if row.workload.startswith(workload) and row.ours["name"] == measure:
                     return f"{line.rsplit('|', 3)[0]}| {row.ratio()} | {version(result)} |"
             sys.exit(f"{benchmark}.json has no {measure} for {workload}")

@@ -299,3 +299,16 @@ def test_headline_ratios_mark_losses_and_need_a_peer(lab: Lab) -> None:
     subprocess.run(command, check=True)
     assert "| 200 | wget2: 400 | 0.40 (0.25–0.75) |" in page.read_text()
     assert "| The same crawl | wget2 | **1.50** | 1.0.0 |" in page.read_text()
+
+
+def test_the_readme_compares_an_aged_crawl_with_a_new_one(lab: Lab) -> None:
+    costs = {"New crawl": 200, "10M URLs": 220, "100M URLs": 300}
+    series = [
+        {"name": name, "measures": [measure([cost], "lower", name="cpu_us_per_page")]}
+        for name, cost in costs.items()
+    ]
+    write(lab, "aged.json", benchmark="aged", series=series)
+    page = lab.directory / "page.md"
+    page.write_text("| [Crawl with 100 million stored URLs](a) | A new crawl | 9 | 0.1.0 |\n")
+    subprocess.run([sys.executable, HEADLINE, "--results", lab.directory, "--page", page], check=True)
+    assert "| A new crawl | **1.50** |" in page.read_text()
