@@ -35,8 +35,9 @@ class Fleet:
         self.nodes = self.cluster.start().nodes
         if shards:
             wait_balanced(self.cluster)
+        version = config.get("raft", {}).get("max_command_version", 7)
         for node in self.nodes:
-            wait_until("the command version", lambda node=node: node.status()["command_version"] >= 7)
+            wait_until("the command version", lambda node=node: node.status()["command_version"] >= version)
             wait_until("a ready node", lambda node=node: node.get("/ready"))
 
     def flags(self, key=JOBS_KEY, node=None):
