@@ -89,7 +89,10 @@ enum BriefHelp {
     private static func options(of command: any ParsableCommand.Type, _ help: [Substring]) -> [[String]] {
         var rows: [(label: Substring, text: Substring)] = []
         for (index, line) in help.enumerated() where line.hasPrefix("  -") {
-            let end = line.dropFirst(2).firstRange(of: "  ")?.lowerBound ?? line.endIndex
+            // Only one space follows a label that fills its column.
+            let rest = line.dropFirst(nameColumns - 1)
+            let limit = rest.first == " " && !rest.hasPrefix(" <") ? rest.startIndex : line.endIndex
+            let end = line.dropFirst(2).firstRange(of: "  ")?.lowerBound ?? limit
             // The description of a long label is on the next line.
             let text = end < line.endIndex ? line[end...] : help.dropFirst(index + 1).first ?? ""
             rows.append((line[..<end], text.drop { $0 == " " }))
