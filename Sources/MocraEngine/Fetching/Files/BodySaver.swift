@@ -34,6 +34,18 @@ final class BodySaver: Sendable {
         let isOver = Atomic(false)
     }
 
+    /// A file on its way to its writer, from one stream or several.
+    private struct Transfer {
+        let writer: FileWriter
+        let keptBytes: Int
+        let timeoutAt: LoopInstant
+        var ranges: RangeContinuation?
+        var buffer: [UInt8]
+        var written: Int = 0
+
+        var size: Int { written + buffer.count }
+    }
+
     private static let writeBytes = 256 << 10
     /// The longest timeout that a fetch can have.
     private static let dayMs = 86_400_000
@@ -116,11 +128,16 @@ final class BodySaver: Sendable {
             let keptBytes = keepsBodies || type?.isText != false ? limit : 0
             // The length of a compressed body is not that of the file.
             if header("content-encoding") == nil { try checkSize(length ?? 0) }
-            let timeoutAt = startedAt.advanced(byMs: request.timeoutMs ?? timeoutMs)
-            let ranges = RangeContinuation(unlimited, status: answer.status, headers: headers)
-            try await save(
-                &stream, ranges, on: loop, with: writer, keeping: keptBytes, timeoutAt: timeoutAt, in: &answer
-            )
+            var transfer = Transfer(
+                writer: writer, keptBytes: keptBytes,
+                timeoutAt: startedAt.advanced(byMs: request.timeoutMs ?? timeoutMs),
+                ranges: RangeContinuation(unlimited, status: answer.status, headers: headers),
+                buffer: answer.body)
+            answer.body = []
+            var failure = try await save(&stream, &transfer, in: &answer)
+            while let broken = failure {
+                failure = try await saveRest(&transfer, after: broken, on: loop, in: &answer)
+            }
         } else {
             let mediaLimit = type?.isText == false ? request.mediaBytesMax : nil
             if let mediaLimit { limit = length ?? 0 > mediaLimit ? 0 : mediaLimit }
@@ -147,43 +164,38 @@ final class BodySaver: Sendable {
         answer.body.removeLast(max(0, answer.body.count - limit))
     }
 
+    /// Returns the error that has broken the stream, or nil once the file is complete.
     private func save(
-        _ stream: inout FetchStream, _ ranges: RangeContinuation?, on loop: RingLoop, with writer: FileWriter,
-        keeping keptBytes: Int, timeoutAt: LoopInstant, in answer: inout OwnedAnswer
-    ) async throws(FetchError) {
-        var ranges = ranges
-        var head: [UInt8]? = answer.body
-        var written = 0
-        answer.body = []
+        _ stream: inout FetchStream, _ transfer: inout Transfer, in answer: inout OwnedAnswer
+    ) async throws(FetchError) -> FetchError? {
         while answer.savedFile == nil {
-            var buffer = head.take() ?? []
             var isOpen = true
-            while isOpen, buffer.count < Self.writeBytes {
+            while isOpen, transfer.buffer.count < Self.writeBytes {
                 do throws(FetchError) {
-                    isOpen = try await Self.read(&stream, into: &buffer)
+                    isOpen = try await Self.read(&stream, into: &transfer.buffer)
                     if !isOpen {
-                        try Self.checkEnd(of: stream, at: written + buffer.count, total: ranges?.total)
+                        try Self.checkEnd(of: stream, at: transfer.size, total: transfer.ranges?.total)
                     }
                 } catch {
-                    stream = try await reopen(&ranges, at: written + buffer.count, after: error, on: loop)
-                    isOpen = true
+                    return error
                 }
-                try checkSize(written + buffer.count)
+                try checkSize(transfer.size)
                 // Once the run's time is over, the total timeout applies again. Failing as cancelled leaves
                 // the page queued.
-                guard !isOpen || LoopInstant.now() < timeoutAt || !isOvertime() else {
+                guard !isOpen || LoopInstant.now() < transfer.timeoutAt || !isOvertime() else {
                     throw FetchError(
                         kind: .cancelled, code: "CANCELLED", message: "the run's time is over",
                         isRetryable: false)
                 }
             }
-            written += buffer.count
-            answer.body += buffer.prefix(keptBytes - answer.body.count)
+            let buffer = exchange(&transfer.buffer, with: [])
+            transfer.written += buffer.count
+            answer.body += buffer.prefix(transfer.keptBytes - answer.body.count)
             do throws(SinkError) {
                 if isOpen {
-                    try await writer.append(buffer)
+                    try await transfer.writer.append(buffer)
                 } else {
-                    answer.savedFile = try await writer.finish(with: buffer, patience: patience)
+                    answer.savedFile = try await transfer.writer.finish(with: buffer, patience: patience)
                 }
             } catch {
                 fail(error)
@@ -191,7 +203,18 @@ final class BodySaver: Sendable {
                     kind: .cancelled, code: "CANCELLED", message: error.description, isRetryable: false)
             }
         }
-        answer.isTruncated = keptBytes > 0 && answer.savedFile?.size != answer.body.count
+        answer.isTruncated = transfer.keptBytes > 0 && answer.savedFile?.size != answer.body.count
+        return nil
+    }
+
+    /// As `save`, from a new stream. Swift 6.3 never finishes compiling an asynchronous loop that replaces
+    /// its stream, if it has debug information and TSan.
+    private func saveRest(
+        _ transfer: inout Transfer, after failure: FetchError, on loop: RingLoop, in answer: inout OwnedAnswer
+    ) async throws(FetchError) -> FetchError? {
+        let offset = transfer.size
+        var stream = try await reopen(&transfer.ranges, at: offset, after: failure, on: loop)
+        return try await save(&stream, &transfer, in: &answer)
     }
 
     private static func checkEnd(of stream: borrowing FetchStream, at size: Int, total: Int?)
