@@ -143,16 +143,16 @@ struct BrokerResult {
     }
 
     var json: String {
-        let rows = rows.flatMap { row in
+        let rows: [String] = rows.flatMap { row -> [String] in
             figures(row).map { phase, own, bare, ratio in
-                "{\"batch\":\(row.batch),\"phase\":\"\(phase)\",\"messages_per_second\":\(own.median(1))"
-                    + ",\"bare_messages_per_second\":\(bare.median(1)),\"ratio\":\(ratio.median(3))}"
+                jsonObject(
+                    batch: row.batch, phase: phase.quoted, messages_per_second: own.median(1),
+                    bare_messages_per_second: bare.median(1), ratio: ratio.median(3))
             }
         }
-        return
-            "{\"message_bytes\":\(BrokerBench.envelopeBytes),\"backend\":\"\(backend)\""
-            + ",\"messages\":\(messages)"
-            + ",\"topic\":\"\(topic)\",\"rows\":[\(rows.joined(separator: ","))]}"
+        return jsonObject(
+            message_bytes: BrokerBench.envelopeBytes, backend: backend.quoted, messages: messages,
+            topic: topic.quoted, rows: rows)
     }
 
     private func figures(_ row: Row) -> [(String, RoundFigures, RoundFigures, RoundFigures)] {

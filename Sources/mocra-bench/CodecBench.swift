@@ -182,22 +182,20 @@ struct CodecResult {
             }
     }
 
-    func json(types: String) -> String {
-        let rows = CodecRow.allCases.map { row in
-            var fields = ["\"row\":\"\(row.rawValue)\"", RoundFigures(nanoseconds[row] ?? []).json("ns", 1)]
+    func json(types: [String]) -> String {
+        let rows: [String] = CodecRow.allCases.map { row in
+            var fields: [String] = [RoundFigures(nanoseconds[row] ?? []).json("ns", 1)]
             if isCounted { fields.append(RoundFigures(allocations[row] ?? []).json("allocations", 3)) }
-            if let target = row.target { fields.append("\"target_ns\":\(FetchResult.round(target, 0))") }
+            if let target = row.target { fields.append("\"target_ns\":\(round(target, 0))") }
             if let ratio = ratio(row) { fields.append(ratio.json("ratio", 3)) }
-            return "{" + fields.joined(separator: ",") + "}"
+            return jsonObject(row: row.rawValue.quoted, fields)
         }
-        var fields = [
-            "\"bytes\":\(CodecBench.size)", "\"fields\":12", "\"rounds\":\(rounds)", "\"turns\":\(turns)",
-        ]
-        fields.append("\"rows\":[" + rows.joined(separator: ",") + "]")
-        fields.append("\"types\":" + types)
+        var peerFields: [String] = []
         for name in ["encode_ns", "decode_ns"] where !peer.isEmpty {
-            fields.append(RoundFigures(peer.compactMap { $0[name] }).json("msgpack_c_" + name, 1))
+            peerFields.append(RoundFigures(peer.compactMap { $0[name] }).json("msgpack_c_" + name, 1))
         }
-        return "{" + fields.joined(separator: ",") + "}"
+        return jsonObject(
+            bytes: CodecBench.size, fields: 12, rounds: rounds, turns: turns, rows: rows, types: types,
+            peerFields)
     }
 }

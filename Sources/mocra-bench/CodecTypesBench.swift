@@ -80,10 +80,7 @@ struct CodecTypesBench {
             .joined(separator: "\n")
     }
 
-    var json: String {
-        "[" + rows.map { "{\"row\":\"\($0)\",\(RoundFigures($1).json("ns", 1))}" }.joined(separator: ",")
-            + "]"
-    }
+    var json: [String] { rows.map { jsonObject(row: $0.quoted, RoundFigures($1).json("ns", 1)) } }
 
     var series: [Series] {
         rows.map { name, times in

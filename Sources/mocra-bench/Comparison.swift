@@ -110,8 +110,7 @@ struct ComparisonResult {
             let name = peer.rawValue + String(repeating: " ", count: 16 - peer.rawValue.count)
             lines.append(
                 "\(name)\(Self.cpu(turns)) µs CPU per request, \(Self.rate(turns))/s; mocra takes"
-                    + " \(ratio.median(3)) of it"
-                    + " (\(FetchResult.round(ratio.low, 3)) to \(FetchResult.round(ratio.high, 3)))")
+                    + " \(ratio.median(3)) of it (\(round(ratio.low, 3)) to \(round(ratio.high, 3)))")
         }
         lines.append("\(rounds) interleaved rounds; median and range of the ratio")
         return lines.joined(separator: "\n")
@@ -131,14 +130,13 @@ struct ComparisonResult {
     }
 
     var json: String {
-        let rows = peers.map { peer, turns in
-            let ratio = ratios(turns)
-            return "{\"name\":\"\(peer.rawValue)\",\"cpu_us_per_request\":\(Self.cpu(turns))"
-                + ",\"requests_per_second\":\(Self.rate(turns))"
-                + "," + ratio.json("ratio", 4) + "}"
+        let rows: [String] = peers.map { peer, turns in
+            jsonObject(
+                name: peer.rawValue.quoted, cpu_us_per_request: Self.cpu(turns),
+                requests_per_second: Self.rate(turns), ratios(turns).json("ratio", 4))
         }
-        return "{\"connections\":\(plan.connections),\"streams\":\(plan.streams),\"rounds\":\(rounds)"
-            + ",\"cpu_us_per_request\":\(Self.cpu(mocra)),\"requests_per_second\":\(Self.rate(mocra))"
-            + ",\"peers\":[" + rows.joined(separator: ",") + "]}"
+        return jsonObject(
+            connections: plan.connections, streams: plan.streams, rounds: rounds,
+            cpu_us_per_request: Self.cpu(mocra), requests_per_second: Self.rate(mocra), peers: rows)
     }
 }

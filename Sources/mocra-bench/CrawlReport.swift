@@ -48,7 +48,7 @@ struct CrawlReport {
         let legend =
             (rounds > 1 ? "Medians of \(rounds) rounds, with the lowest and highest." : "One round.")
             + (clients.count > 1 ? " A ratio is the first figure of its row divided by the column's." : "")
-            + " Load before: \(FetchResult.round(load, 1))."
+            + " Load before: \(round(load, 1))."
         var notes = results.flatMap(\.workload.notes).distinct
         let single = results.map(\.workload).filter(\.isSingleRound).map(\.name)
         if rounds > 1, !single.isEmpty {

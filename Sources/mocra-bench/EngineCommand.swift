@@ -95,8 +95,7 @@ struct EngineCommand: Benchmark {
         let web = try EngineWeb(core: serverCore, newLinks: newLinks)
         let shape = EngineWeb.shape(pages: pages ?? Self.pagesOfSmall)
         print(
-            "{\"port\":\(web.port),\"depth\":\(shape.depth),\"hosts\":\(shape.hosts)"
-                + ",\"hosts_max\":\(EngineWeb.hostsMax)}")
+            jsonObject(port: web.port, depth: shape.depth, hosts: shape.hosts, hosts_max: EngineWeb.hostsMax))
         fflush(nil)
         while readLine() != nil {}
         withExtendedLifetime(web) {}

@@ -1,5 +1,4 @@
 // The results of the engine benchmark, as text and JSON.
-internal import CAllocationCount
 
 struct EngineResult {
     var backend: EngineCommand.Backend
@@ -16,13 +15,10 @@ struct EngineResult {
     var load: Double
 
     private var perSecond: Double { used.seconds > 0 ? Double(pages) / used.seconds : 0 }
-    private var allocations: Double? {
-        mocra_allocation_count_available() ? perPage(Double(used.allocations)) : nil
-    }
+    private var allocations: Double? { AllocationCount.isAvailable ? perPage(Double(used.allocations)) : nil }
     private var residentMiB: Double { ProcessFacts.mebibytes(residentBytesMax) }
 
     private func perPage(_ value: Double) -> Double { value / Double(max(pages, 1)) }
-    private func round(_ value: Double, _ digits: Int) -> String { FetchResult.round(value, digits) }
 
     var text: String {
         let keeping = backend == .memory ? "in memory" : "in RocksDB, \(sync.rawValue)"
@@ -49,18 +45,16 @@ struct EngineResult {
     }
 
     var json: String {
-        "{\"backend\":\"\(backend.rawValue)\",\"size\":\"\(size.rawValue)\""
-            + ",\"sync\":\(backend == .memory ? "null" : "\"\(sync.rawValue)\"")"
-            + ",\"hosts\":\(hosts),\"pages\":\(pages),\"seconds\":\(round(used.seconds, 3))"
-            + ",\"pages_per_second\":\(round(perSecond, 1))"
-            + ",\"cpu_us_per_page\":\(round(perPage(used.userUs + used.systemUs), 3))"
-            + ",\"user_us_per_page\":\(round(perPage(used.userUs), 3))"
-            + ",\"system_us_per_page\":\(round(perPage(used.systemUs), 3))"
-            + ",\"new_per_page\":\(round(perPage(Double(discovered)), 3))"
-            + ",\"known_per_page\":\(round(perPage(Double(duplicates)), 3))"
-            + ",\"item_bytes\":\(itemBytes),\"received_bytes\":\(receivedBytes)"
-            + ",\"resident_mib_max\":\(round(residentMiB, 1))"
-            + ",\"allocations_per_page\":\(allocations.map { round($0, 2) } ?? "null")"
-            + ",\"load_before\":\(round(load, 2))}"
+        jsonObject(
+            backend: backend.rawValue.quoted, size: size.rawValue.quoted,
+            sync: backend == .memory ? "null" : sync.rawValue.quoted, hosts: hosts, pages: pages,
+            seconds: round(used.seconds, 3), pages_per_second: round(perSecond, 1),
+            cpu_us_per_page: round(perPage(used.userUs + used.systemUs), 3),
+            user_us_per_page: round(perPage(used.userUs), 3),
+            system_us_per_page: round(perPage(used.systemUs), 3),
+            new_per_page: round(perPage(Double(discovered)), 3),
+            known_per_page: round(perPage(Double(duplicates)), 3), item_bytes: itemBytes,
+            received_bytes: receivedBytes, resident_mib_max: round(residentMiB, 1),
+            allocations_per_page: allocations.map { round($0, 2) } ?? "null", load_before: round(load, 2))
     }
 }

@@ -1,5 +1,4 @@
 // The results of one fetch benchmark run, as text and JSON.
-internal import CAllocationCount
 
 struct FetchResult {
     /// One second of the measured time.
@@ -32,18 +31,17 @@ struct FetchResult {
     private var userUs: Double { used.userUs / divisor }
     private var systemUs: Double { used.systemUs / divisor }
     private var allocations: Double? {
-        mocra_allocation_count_available() ? Double(used.allocations) / divisor : nil
+        AllocationCount.isAvailable ? Double(used.allocations) / divisor : nil
     }
 
     var text: String {
         var lines = [
-            "succeeded       \(succeeded) in \(Self.round(used.seconds, 2)) s,"
-                + " \(Self.round(succeededPerSecond, 0))/s",
-            "CPU per request \(Self.round(userUs + systemUs, 2)) µs"
-                + " (user \(Self.round(userUs, 2)), system \(Self.round(systemUs, 2)))",
+            "succeeded       \(succeeded) in \(round(used.seconds, 2)) s, \(round(succeededPerSecond, 0))/s",
+            "CPU per request \(round(userUs + systemUs, 2)) µs"
+                + " (user \(round(userUs, 2)), system \(round(systemUs, 2)))",
             "latency         p50 \(us(0)), p90 \(us(1)), p99 \(us(2)), p99.9 \(us(3)), max \(us(4))",
             "received        \(bytes) bytes",
-            "allocations     \(allocations.map { "\(Self.round($0, 3)) per request" } ?? "not counted")",
+            "allocations     \(allocations.map { "\(round($0, 3)) per request" } ?? "not counted")",
             "connections     \(connectionsOpen) open, by \(driver)",
             "all requests    \(tally.total): \(tally.summary(onlyFailures: false))",
             "errors          \(tally.failed)",
@@ -77,50 +75,25 @@ struct FetchResult {
     }
 
     func json(mode: String, plan: FetchPlan) -> String {
-        let fields: [(String, String)] = [
-            ("mode", "\"\(mode)\""),
-            ("connections", "\(plan.connections)"),
-            ("streams", "\(plan.streams)"),
-            ("connections_open", "\(connectionsOpen)"),
-            ("driver", "\"\(driver)\""),
-            ("requests", "\(requests)"),
-            ("seconds", Self.round(used.seconds, 4)),
-            ("requests_per_second", Self.round(perSecond, 1)),
-            ("cpu_user_us_per_request", Self.round(userUs, 4)),
-            ("cpu_system_us_per_request", Self.round(systemUs, 4)),
-            (
-                "latency_us",
-                "{\"p50\":\(value(0)),\"p90\":\(value(1)),\"p99\":\(value(2)),\"p99_9\":\(value(3))"
-                    + ",\"max\":\(value(4))}"
-            ),
-            ("bytes", "\(bytes)"),
-            ("errors", "\(tally.failed)"),
-            ("succeeded", "\(succeeded)"),
-            ("succeeded_per_second", Self.round(succeededPerSecond, 1)),
-            ("statuses", Self.object(tally.statuses.map { ("\($0.status)", "\($0.count)") })),
-            (
-                "error_kinds",
-                Self.object(tally.errorKinds.sorted { $0.key < $1.key }.map { ($0.key, "\($0.value)") })
-            ),
-            ("allocations_per_request", allocations.map { Self.round($0, 4) } ?? "null"),
-        ]
-        return Self.object(fields)
+        let statuses: [String] = tally.statuses.map { "\"\($0.status)\":\($0.count)" }
+        let kinds: [String] = tally.errorKinds.sorted { $0.key < $1.key }.map { "\($0.quoted):\($1)" }
+        return jsonObject(
+            mode: mode.quoted, connections: plan.connections, streams: plan.streams,
+            connections_open: connectionsOpen, driver: driver.quoted, requests: requests,
+            seconds: round(used.seconds, 4), requests_per_second: round(perSecond, 1),
+            cpu_user_us_per_request: round(userUs, 4), cpu_system_us_per_request: round(systemUs, 4),
+            latency_us: jsonObject(
+                p50: value(0), p90: value(1), p99: value(2), p99_9: value(3), max: value(4)),
+            bytes: bytes, errors: tally.failed, succeeded: succeeded,
+            succeeded_per_second: round(succeededPerSecond, 1), statuses: jsonObject(statuses),
+            error_kinds: jsonObject(kinds),
+            allocations_per_request: allocations.map { round($0, 4) } ?? "null")
     }
 
-    private static func object(_ fields: [(String, String)]) -> String {
-        "{" + fields.map { "\"\($0.0)\":\($0.1)" }.joined(separator: ",") + "}"
-    }
-
-    private func value(_ index: Int) -> String { Self.round(percentilesUs[index], 1) }
+    private func value(_ index: Int) -> String { round(percentilesUs[index], 1) }
 
     private func us(_ index: Int) -> String {
         percentilesUs[index] < 1_000
             ? value(index) + " µs" : Display.number(percentilesUs[index] / 1_000) + " ms"
-    }
-
-    static func round(_ value: Double, _ digits: Int) -> String {
-        let scale = (0..<digits).reduce(1.0) { product, _ in product * 10 }
-        let scaled = (value * scale).rounded() / scale
-        return digits == 0 ? "\(Int(scaled))" : "\(scaled)"
     }
 }

@@ -57,7 +57,6 @@ struct FrontierResult {
 
     private var newPerSecond: Double { newSeconds > 0 ? Double(newCount) / newSeconds : 0 }
     private var cpuPerNew: Double { newCPUUs / Double(max(newCount, 1)) }
-    private func round(_ value: Double, _ digits: Int) -> String { FetchResult.round(value, digits) }
     private func mib(_ bytes: Int) -> String { round(ProcessFacts.mebibytes(bytes), 1) }
 
     var text: String {
@@ -91,19 +90,17 @@ struct FrontierResult {
     }
 
     var json: String {
-        let samples = samples.map { sample in
-            "{\"seconds\":\(round(sample.seconds, 2)),\"urls\":\(sample.urls)"
-                + ",\"resident_mib\":\(mib(sample.residentBytes))}"
+        let samples: [String] = samples.map {
+            jsonObject(seconds: round($0.seconds, 2), urls: $0.urls, resident_mib: mib($0.residentBytes))
         }
-        return "{\"urls\":\(urls),\"recent_per_second\":\(round(start.recentPerSecond, 0))"
-            + ",\"known_per_second\":\(round(start.knownPerSecond, 0))"
-            + ",\"new_per_second\":\(round(newPerSecond, 0)),\"new_seconds\":\(round(newSeconds, 2))"
-            + ",\"cpu_us_per_new\":\(round(cpuPerNew, 3)),\"writes\":\(writes)"
-            + ",\"disk_mib\":\(mib(bytesOnDisk)),\"fill_resident_mib_max\":\(mib(fillResidentBytesMax))"
-            + ",\"store_open_seconds\":\(round(start.storeSeconds, 3))"
-            + ",\"start_seconds\":\(round(start.seconds, 3))"
-            + ",\"start_resident_mib\":\(mib(start.residentBytes))"
-            + ",\"resident_mib_max\":\(mib(max(start.residentBytesMax, fillResidentBytesMax)))"
-            + ",\"load_before\":\(round(load, 2)),\"samples\":[\(samples.joined(separator: ","))]}"
+        return jsonObject(
+            urls: urls, recent_per_second: round(start.recentPerSecond, 0),
+            known_per_second: round(start.knownPerSecond, 0), new_per_second: round(newPerSecond, 0),
+            new_seconds: round(newSeconds, 2), cpu_us_per_new: round(cpuPerNew, 3), writes: writes,
+            disk_mib: mib(bytesOnDisk), fill_resident_mib_max: mib(fillResidentBytesMax),
+            store_open_seconds: round(start.storeSeconds, 3), start_seconds: round(start.seconds, 3),
+            start_resident_mib: mib(start.residentBytes),
+            resident_mib_max: mib(max(start.residentBytesMax, fillResidentBytesMax)),
+            load_before: round(load, 2), samples: samples)
     }
 }

@@ -79,12 +79,9 @@ struct HeldResult {
     }
 
     var json: String {
-        let fields: [(String, String)] = [
-            ("mode", "\"idle\""), ("connections", "\(wanted)"), ("connections_held", "\(held)"),
-            ("secure", "\(isSecure)"), ("failed", "\(failed)"),
-            ("resident_bytes_before", "\(residentBefore)"), ("resident_bytes_after", "\(residentAfter)"),
-            ("bytes_per_connection", "\(bytesPerConnection)"),
-        ]
-        return "{" + fields.map { "\"\($0.0)\":\($0.1)" }.joined(separator: ",") + "}"
+        jsonObject(
+            mode: "idle".quoted, connections: wanted, connections_held: held, secure: isSecure,
+            failed: failed, resident_bytes_before: residentBefore, resident_bytes_after: residentAfter,
+            bytes_per_connection: bytesPerConnection)
     }
 }

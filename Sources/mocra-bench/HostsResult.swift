@@ -24,15 +24,13 @@ struct HostsResult {
     /// Formats the quantile `part` (0 to 1) of sorted microsecond values as milliseconds.
     private static func share(_ part: Double, of sorted: [Int]) -> String {
         let us = sorted.isEmpty ? 0 : sorted[min(sorted.count - 1, Int(Double(sorted.count) * part))]
-        return FetchResult.round(Double(us) / 1_000, 2)
+        return round(Double(us) / 1_000, 2)
     }
 
     /// The p99 lateness of each round, sorted. Units: milliseconds.
     private var latest: [Double] {
         plain.compactMap { Double(Self.share(0.99, of: $0.lateUs)) }.sorted()
     }
-
-    private func round(_ value: Double, _ digits: Int) -> String { FetchResult.round(value, digits) }
 
     var text: String {
         let late = late
@@ -69,12 +67,10 @@ struct HostsResult {
     var json: String {
         let late = late
         let latest = latest
-        let ratios = self.ratios.map { round($0, 4) }.joined(separator: ",")
-        return "{\"requests\":\(requests),\"cpu_us_per_request\":\(round(cpuUs, 2))"
-            + ",\"late_ms_p50\":\(Self.share(0.5, of: late))"
-            + ",\"late_ms_p99\":\(round(latest[latest.count / 2], 2))"
-            + ",\"late_ms_max\":\(Self.share(1, of: late))"
-            + ",\"late_ms_min\":\(Self.share(0, of: late)),\"early\":\(earlyCount)"
-            + ",\"beside_slow\":[\(ratios)],\"load_before\":\(round(load, 2))}"
+        return jsonObject(
+            requests: requests, cpu_us_per_request: round(cpuUs, 2), late_ms_p50: Self.share(0.5, of: late),
+            late_ms_p99: round(latest[latest.count / 2], 2), late_ms_max: Self.share(1, of: late),
+            late_ms_min: Self.share(0, of: late), early: earlyCount, beside_slow: ratios.map { round($0, 4) },
+            load_before: round(load, 2))
     }
 }

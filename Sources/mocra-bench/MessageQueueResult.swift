@@ -40,14 +40,11 @@ struct MessageQueueResult {
     }
 
     var json: String {
-        let rows = rows.map { row in
-            "{\"in_flight\":\(row.inFlight),\"batch\":\(row.batch),\"messages\":\(row.messages)"
-                + ",\"seconds\":\(round(row.seconds, 3)),\"messages_per_second\":\(round(row.perSecond, 1))"
-                + ",\"cpu_us_per_message\":\(round(row.cpuUsPerMessage, 3))}"
+        let rows: [String] = rows.map {
+            jsonObject(
+                in_flight: $0.inFlight, batch: $0.batch, messages: $0.messages, seconds: round($0.seconds, 3),
+                messages_per_second: round($0.perSecond, 1), cpu_us_per_message: round($0.cpuUsPerMessage, 3))
         }
-        return "{\"message_bytes\":500,\"backend\":\"\(backend)\",\"sync_mode\":\"\(syncMode)\""
-            + ",\"rows\":[\(rows.joined(separator: ","))]}"
+        return jsonObject(message_bytes: 500, backend: backend.quoted, sync_mode: syncMode.quoted, rows: rows)
     }
-
-    private func round(_ value: Double, _ digits: Int) -> String { FetchResult.round(value, digits) }
 }

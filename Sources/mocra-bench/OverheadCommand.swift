@@ -23,12 +23,12 @@ struct OverheadCommand: Benchmark {
             Refusal(lane: 1, halves: 6, shedMax: 1 << 20),
         ]
         let ratios = try cases.map { try $0.seconds(length: 200_000) / $0.seconds(length: 64) }
-        let refusal = FetchResult.round(RoundFigures(ratios).high, 2)
+        let refusal = round(RoundFigures(ratios).high, 2)
         let share = try await Self.idleShare()
-        let idle = FetchResult.round(share, 3)
+        let idle = round(share, 3)
         print(
             json
-                ? "{\"refusal_ratio\":\(refusal),\"idle_share\":\(idle)}"
+                ? jsonObject(refusal_ratio: refusal, idle_share: idle)
                 : "refusal: \(refusal) ×\nidle: \(idle) of a core")
         let measures = [
             Measure(

@@ -174,14 +174,10 @@ struct ParseResult {
     }
 
     var json: String {
-        var fields = [
-            "\"page\":\(page.name.debugDescription)", "\"bytes\":\(page.bytes.count)", "\"links\":\(links)",
-            "\"rounds\":\(rounds)", RoundFigures(readUs).json("read_us", 2),
-            RoundFigures(wholeUs).json("whole_us", 2), RoundFigures(askedUs).json("asked_us", 2),
-        ]
-        if let ratio {
-            fields += [RoundFigures(peerUs).json("libxml2_us", 2), ratio.json("ratio", 4)]
-        }
-        return "{" + fields.joined(separator: ",") + "}"
+        let peer: [String]? = ratio.map { [RoundFigures(peerUs).json("libxml2_us", 2), $0.json("ratio", 4)] }
+        return jsonObject(
+            page: page.name.debugDescription, bytes: page.bytes.count, links: links, rounds: rounds,
+            RoundFigures(readUs).json("read_us", 2), RoundFigures(wholeUs).json("whole_us", 2),
+            RoundFigures(askedUs).json("asked_us", 2), peer ?? [String]())
     }
 }

@@ -1,5 +1,4 @@
 // The results of the queue benchmark, as text and JSON.
-internal import CAllocationCount
 
 struct QueueResult {
     struct Row {
@@ -17,7 +16,7 @@ struct QueueResult {
     var rounds: Int
     var rows: [Row]
 
-    private var isCounted: Bool { mocra_allocation_count_available() }
+    private var isCounted: Bool { AllocationCount.isAvailable }
 
     var text: String {
         var lines = rows.map { row in
@@ -50,19 +49,16 @@ struct QueueResult {
     }
 
     var json: String {
-        let rows = rows.map { row in
+        let rows: [String] = rows.map { row in
             let ns = row.spread(\.nsPerMessage)
             let allocations = isCounted ? round(row.spread(\.allocationsPerMessage).high, 4) : "null"
-            return "{\"form\":\"\(row.form.rawValue)\",\"batch\":\(row.batch)"
-                + ",\"ns_per_message\":\(round(ns.median, 3)),\"ns_low\":\(round(ns.low, 3))"
-                + ",\"ns_high\":\(round(ns.high, 3))"
-                + ",\"cpu_ns_per_message\":\(round(row.spread(\.cpuNsPerMessage).median, 3))"
-                + ",\"allocations_per_message_max\":\(allocations)"
-                + ",\"waits\":\(round(row.spread { Double($0.waits) }.median, 0))}"
+            return jsonObject(
+                form: row.form.rawValue.quoted, batch: row.batch, ns_per_message: ns.median(3),
+                ns_low: round(ns.low, 3), ns_high: round(ns.high, 3),
+                cpu_ns_per_message: row.spread(\.cpuNsPerMessage).median(3),
+                allocations_per_message_max: allocations, waits: row.spread { Double($0.waits) }.median(0))
         }
-        return "{\"message_bytes\":500,\"messages\":\(messages),\"capacity\":\(capacity)"
-            + ",\"rounds\":\(rounds),\"rows\":[\(rows.joined(separator: ","))]}"
+        return jsonObject(
+            message_bytes: 500, messages: messages, capacity: capacity, rounds: rounds, rows: rows)
     }
-
-    private func round(_ value: Double, _ digits: Int) -> String { FetchResult.round(value, digits) }
 }

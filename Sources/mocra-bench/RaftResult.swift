@@ -64,21 +64,21 @@ struct RaftResult {
     }
 
     var json: String {
-        let rows = Self.workloads.enumerated().map { at, workload in
-            var fields = ["\"operation\":\"\(workload.operation)\"", "\"in_flight\":\(workload.inFlight)"]
-            for system in systems {
-                fields.append(
-                    "\"\(system)\":{\(figures(system) { $0.loads[at].perSecond }.json("per_second", 1))"
-                        + ",\"p50_ms\":\(figures(system) { $0.loads[at].p50Ms }.median(3))"
-                        + ",\"p99_ms\":\(figures(system) { $0.loads[at].p99Ms }.median(3))}")
+        let rows: [String] = Self.workloads.enumerated().map { at, workload in
+            var fields: [String] = systems.map { system in
+                let object: String = jsonObject(
+                    figures(system) { $0.loads[at].perSecond }.json("per_second", 1),
+                    p50_ms: figures(system) { $0.loads[at].p50Ms }.median(3),
+                    p99_ms: figures(system) { $0.loads[at].p99Ms }.median(3))
+                return "\(system.rawValue.quoted):\(object)"
             }
             if let ratio = ratio(at) { fields.append(ratio.json("ratio", 3)) }
-            return "{\(fields.joined(separator: ","))}"
+            return jsonObject(operation: workload.operation.quoted, in_flight: workload.inFlight, fields)
         }
         let failover = systems.map { figures($0, \.failoverMs).json("\($0)_ms", 1) }
-        return "{\"rounds\":\(rounds[.mocra, default: []].count),\"election_timeout_ms\":\(electionTimeoutMs)"
-            + ",\"rows\":[\(rows.joined(separator: ","))],\"failover\":{\(failover.joined(separator: ","))}"
-            + ",\"load_before\":\(FetchResult.round(load, 2))}"
+        return jsonObject(
+            rounds: rounds[.mocra, default: []].count, election_timeout_ms: electionTimeoutMs, rows: rows,
+            failover: jsonObject(failover), load_before: round(load, 2))
     }
 
     private func figures(_ system: RaftGroup.System, _ value: (Round) -> Double) -> RoundFigures {

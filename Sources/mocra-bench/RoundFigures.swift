@@ -18,18 +18,25 @@ struct RoundFigures {
     var low: Double { sorted.first ?? 0 }
     var high: Double { sorted.last ?? 0 }
 
-    func median(_ digits: Int) -> String { FetchResult.round(median, digits) }
+    func median(_ digits: Int) -> String { round(median, digits) }
 
     /// `52 (50 to 61)`.
     func text(_ digits: Int) -> String {
-        "\(median(digits)) (\(FetchResult.round(low, digits)) to \(FetchResult.round(high, digits)))"
+        "\(median(digits)) (\(round(low, digits)) to \(round(high, digits)))"
     }
 
     /// Three fields of a JSON object: `name`, `name_low`, `name_high`.
     func json(_ name: String, _ digits: Int) -> String {
-        "\"\(name)\":\(median(digits)),\"\(name)_low\":\(FetchResult.round(low, digits))"
-            + ",\"\(name)_high\":\(FetchResult.round(high, digits))"
+        "\"\(name)\":\(median(digits)),\"\(name)_low\":\(round(low, digits))"
+            + ",\"\(name)_high\":\(round(high, digits))"
     }
+}
+
+/// `value` with at most `digits` digits after the point.
+func round(_ value: Double, _ digits: Int) -> String {
+    let scale: Double = (0..<digits).reduce(1.0) { product, _ in product * 10 }
+    let scaled: Double = (value * scale).rounded() / scale
+    return digits == 0 ? "\(Int(scaled))" : "\(scaled)"
 }
 
 enum AllocationCount {
