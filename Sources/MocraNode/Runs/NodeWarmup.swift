@@ -20,8 +20,6 @@ final class NodeWarmup: Sendable {
         }
     }
 
-    private static let pauseMsMax = 30_000
-
     private let manager: RunManager
     private let log: Logger
     private let failures = Mutex<[Component: Int]>([:])
@@ -75,7 +73,8 @@ final class NodeWarmup: Sendable {
             let (failed, settings) = (unreached[component] ?? 0, budget(of: component))
             guard isEndless || failed < settings.attempts else { return }
             if failed > 0 {
-                let pauseMs = min(settings.backoffMs << min(failed - 1, 16), Self.pauseMsMax)
+                let backoff: RetrySchedule = .exponential(baseMs: settings.backoffMs, maxMs: 30_000)
+                let pauseMs: Int = backoff.waitMs(retry: failed - 1, random: 0)
                 // Cancelled when the node stops.
                 guard (try? await Task.sleep(for: .milliseconds(pauseMs))) != nil else { return }
             }

@@ -90,8 +90,7 @@ struct TaskConsumerMachine: ~Copyable {
         var isInProgress: Bool { isOwned && (phase == .running(isBlocked: false) || phase == .deadLettering) }
     }
 
-    private static let backoffMsMax = 60_000
-    private static let overloadMs = 100...5_000
+    private static let overloadBackoff: RetrySchedule = .exponential(baseMs: 100, maxMs: 5_000)
 
     private var limits: Limits
     private var deliveries: [Ticket: Delivery] = [:]
@@ -184,13 +183,13 @@ struct TaskConsumerMachine: ~Copyable {
         switch outcome {
         case .done: return finish(ticket)
         case .failed where delivery.failures < limits.retriesMax:
-            let delayMs = min(limits.backoffMs << min(delivery.failures, 16), Self.backoffMsMax)
+            let backoff: RetrySchedule = .exponential(baseMs: limits.backoffMs, maxMs: 60_000)
+            let delayMs: Int = backoff.waitMs(retry: delivery.failures, random: 0)
             delivery.failures += 1
             delivery.phase = .delayed(until: now.advanced(byMs: max(delayMs, limits.backoffMs)))
         case .failed, .invalid: delivery.phase = .deadLettering
         case .overloaded:
-            let range = Self.overloadMs
-            let delayMs = min(range.lowerBound << min(delivery.overloads, 16), range.upperBound)
+            let delayMs: Int = Self.overloadBackoff.waitMs(retry: delivery.overloads, random: 0)
             delivery.overloads += 1
             delivery.phase = .overloaded(until: now.advanced(byMs: delayMs))
         case .postponed(let ms): delivery.phase = .delayed(until: now.advanced(byMs: ms))

@@ -47,7 +47,8 @@ actor TaskDeadLetters {
                         level: error.isTransient ? .warning : .error,
                         "cannot dead-letter the task at \(place) yet: \(error)")
                 }
-                let pause = Duration.milliseconds(250 << min(attempt, 5))
+                let backoff: RetrySchedule = .exponential(baseMs: 250, maxMs: 8_000)
+                let pause: Duration = .milliseconds(backoff.waitMs(retry: attempt, random: 0))
                 guard (try? await Task.sleep(for: pause)) != nil else { return false }
             }
         }

@@ -28,7 +28,6 @@ final class TaskQueue: Sendable {
 
     private static let monitorMs = 2_000
     private static let streamCheckMs: Int = 500
-    private static let backoffMsMax = 10_000
     /// A failure that persists is logged this often.
     private static let repeatLogMs = 60_000
     /// A transient failure becomes an error after this time. Replacing a dead leader takes less.
@@ -177,7 +176,8 @@ final class TaskQueue: Sendable {
                 } else {
                     logError(error)
                 }
-                let pauseMs = min(max(warmup.backoffMs, 10) << min(failed - 1, 16), Self.backoffMsMax)
+                let backoff: RetrySchedule = .exponential(baseMs: max(warmup.backoffMs, 10), maxMs: 10_000)
+                let pauseMs: Int = backoff.waitMs(retry: failed - 1, random: 0)
                 guard (try? await Task.sleep(for: .milliseconds(pauseMs))) != nil else { return nil }
             }
         }
