@@ -6,7 +6,7 @@ import Synchronization
 final class FetchLimiter: Sendable {
     private struct State {
         var machine: FetchShareMachine
-        var waiters: [Int: CheckedContinuation<Bool, Never>] = [:]
+        var waiters: [Int: TaskWaiter<Bool>] = [:]
     }
 
     private let state: Mutex<State>
@@ -20,19 +20,15 @@ final class FetchLimiter: Sendable {
     /// Returns true with a slot, and false if the task is cancelled first.
     func acquire(for run: Int) async -> Bool {
         if state.withLock({ $0.machine.start(run) }) { return true }
-        let ticket = lastNumber.add(1, ordering: .relaxed).newValue
-        return await withTaskCancellationHandler {
-            await withCheckedContinuation { continuation in
-                let result = state.withLock { state -> Bool? in
-                    if Task.isCancelled { return false }
-                    if state.machine.start(run) { return true }
-                    state.machine.wait(run, ticket: ticket)
-                    state.waiters[ticket] = continuation
-                    return nil
-                }
-                if let result { continuation.resume(returning: result) }
+        return await TaskWaiter<Bool>.suspend { waiter in
+            state.withLock { state -> Bool? in
+                if Task.isCancelled { return false }
+                if state.machine.start(run) { return true }
+                state.machine.wait(run, ticket: waiter.ticket)
+                state.waiters[waiter.ticket] = waiter
+                return nil
             }
-        } onCancel: {
+        } onCancel: { ticket in
             state.withLock { state in
                 state.machine.cancel(run, ticket: ticket) ? state.waiters.removeValue(forKey: ticket) : nil
             }?.resume(returning: false)

@@ -7,13 +7,12 @@ final class ModuleLimiter: Sendable {
     private struct State {
         var limit: Int
         var taken: Int = 0
-        var lastTicket: Int = 0
         /// Includes the tickets of cancelled waiters.
         var tickets: FirstInFirstOut<Int> = FirstInFirstOut()
-        var waiters: [Int: CheckedContinuation<Bool, Never>] = [:]
+        var waiters: [Int: TaskWaiter<Bool>] = [:]
 
-        mutating func serve() -> [CheckedContinuation<Bool, Never>] {
-            var served: [CheckedContinuation<Bool, Never>] = []
+        mutating func serve() -> [TaskWaiter<Bool>] {
+            var served: [TaskWaiter<Bool>] = []
             while taken < limit, let ticket = tickets.popFirst() {
                 guard let waiter = waiters.removeValue(forKey: ticket) else { continue }
                 taken += 1
@@ -34,22 +33,14 @@ final class ModuleLimiter: Sendable {
 
     /// Returns true once the caller has a place, and false if its task is cancelled first.
     func take() async -> Bool {
-        let ticket = state.withLock { state in
-            state.lastTicket += 1
-            return state.lastTicket
-        }
-        return await withTaskCancellationHandler {
-            await withCheckedContinuation { continuation in
-                // Under the lock, because the handler may already have found nothing to cancel.
-                let isQueued = change { state in
-                    guard !Task.isCancelled else { return false }
-                    state.tickets.append(ticket)
-                    state.waiters[ticket] = continuation
-                    return true
-                }
-                if !isQueued { continuation.resume(returning: false) }
+        await TaskWaiter<Bool>.suspend { waiter in
+            change { state -> Bool? in
+                if Task.isCancelled { return false }
+                state.tickets.append(waiter.ticket)
+                state.waiters[waiter.ticket] = waiter
+                return nil
             }
-        } onCancel: {
+        } onCancel: { ticket in
             state.withLock { $0.waiters.removeValue(forKey: ticket) }?.resume(returning: false)
         }
     }

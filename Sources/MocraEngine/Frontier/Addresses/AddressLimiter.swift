@@ -17,13 +17,13 @@ package final class AddressLimiter: Sendable {
 
     private struct Entry {
         var machine = AddressLimitMachine()
-        var waiters: [Int: CheckedContinuation<Bool, Never>] = [:]
+        var waiters: [Int: TaskWaiter<Bool>] = [:]
         /// Who may dismiss a waiter, by ticket.
         var owners: [Int: ObjectIdentifier] = [:]
         /// When the earliest timer fires.
         var timer: LoopInstant?
 
-        mutating func cancel(_ ticket: Int) -> CheckedContinuation<Bool, Never>? {
+        mutating func cancel(_ ticket: Int) -> TaskWaiter<Bool>? {
             machine.cancel(ticket: ticket)
             owners[ticket] = nil
             return waiters.removeValue(forKey: ticket)
@@ -39,7 +39,6 @@ package final class AddressLimiter: Sendable {
     }
 
     private let state = Mutex(State())
-    private let lastTicket = Atomic<Int>(0)
 
     /// Waits for a slot at the address. Returns nil if the task is cancelled first, or `owner` dismisses it.
     func acquire(
@@ -58,19 +57,15 @@ package final class AddressLimiter: Sendable {
             return state.entries[address, default: Entry()].machine.start(limits, at: now)
         }
         if hasStarted { return permit }
-        let ticket = lastTicket.add(1, ordering: .relaxed).newValue
-        let isGranted = await withTaskCancellationHandler {
-            await withCheckedContinuation { continuation in
-                let isQueued = update(address) { entry in
-                    // Checked under the lock, because the handler may already have found nothing to cancel.
-                    guard !Task.isCancelled else { return false }
-                    entry.machine.enqueue(ticket: ticket, limits)
-                    (entry.waiters[ticket], entry.owners[ticket]) = (continuation, owner)
-                    return true
-                }
-                if !isQueued { continuation.resume(returning: false) }
+        let isGranted: Bool = await TaskWaiter<Bool>.suspend { waiter in
+            update(address) { entry -> Bool? in
+                if Task.isCancelled { return false }
+                entry.machine.enqueue(ticket: waiter.ticket, limits)
+                entry.waiters[waiter.ticket] = waiter
+                entry.owners[waiter.ticket] = owner
+                return nil
             }
-        } onCancel: {
+        } onCancel: { ticket in
             update(address) { $0.cancel(ticket) }?.resume(returning: false)
         }
         return isGranted ? permit : nil
@@ -105,7 +100,7 @@ package final class AddressLimiter: Sendable {
     private func update<Result: Sendable>(_ address: InternetAddress, _ event: (inout Entry) -> Result)
         -> Result
     {
-        var started: [CheckedContinuation<Bool, Never>] = []
+        var started: [TaskWaiter<Bool>] = []
         var timer: LoopInstant?
         let result = state.withLock { state in
             let now = LoopInstant.now()

@@ -23,8 +23,7 @@ public final class SharedHosts: Sendable {
 
     private struct Waiter {
         let run: Int
-        let ticket: Int
-        let continuation: CheckedContinuation<Answer, Never>
+        let task: TaskWaiter<Answer>
     }
 
     private struct Host {
@@ -37,7 +36,6 @@ public final class SharedHosts: Sendable {
     private struct State {
         var hosts: [String: Host] = [:]
         var runs = 0
-        var tickets = 0
         var sweepAt = 1_024
         /// The latest time at which a host without an entry may have been requested: by an earlier process,
         /// or before its entry was dropped. A later run may have a longer delay than the entry knew of.
@@ -116,33 +114,30 @@ public final class SharedHosts: Sendable {
         _ host: String, for run: Int, delayMs: Int, waitMsMax: Int = SharedHosts.blockMsMax
     ) async -> Answer {
         let now = LoopInstant.now()
-        let (answer, ticket) = state.withLock { state -> (Answer?, Int) in
+        let answer = state.withLock { state -> Answer? in
             if state.hosts.count >= state.sweepAt { state.dropIdleHosts(at: now, graceMs: graceMs) }
-            state.tickets += 1
             let begins = state.update(host) { $0.machine.begin(run, at: now, delayMs: delayMs) }
-            if begins { return (.begins, 0) }
+            if begins { return .begins }
             let until = state.hosts[host]?.machine.refusesUntil(delayMs) ?? now
-            return (now.milliseconds(to: until) > waitMsMax ? .blocked(until: until) : nil, state.tickets)
+            return now.milliseconds(to: until) > waitMsMax ? .blocked(until: until) : nil
         }
         if let answer { return answer }
-        return await withTaskCancellationHandler {
-            await withCheckedContinuation { continuation in
-                let answer = state.withLock { state -> Answer? in
-                    // A cancellation handler that has already run found no waiter to resume.
-                    if Task.isCancelled { return .cancelled }
-                    // Neither did a `block` call since the check above.
-                    let until = state.hosts[host]?.machine.blockedUntil ?? now
-                    if now.milliseconds(to: until) > waitMsMax { return .blocked(until: until) }
-                    state.update(host) { host in
-                        host.machine.wait(run, delayMs: delayMs)
-                        host.waiters.append(Waiter(run: run, ticket: ticket, continuation: continuation))
-                    }
-                    return nil
+        return await TaskWaiter<Answer>.suspend { waiter in
+            let answer = state.withLock { state -> Answer? in
+                if Task.isCancelled { return .cancelled }
+                // A `block` call since the check above found no waiter to resume.
+                let until = state.hosts[host]?.machine.blockedUntil ?? now
+                if now.milliseconds(to: until) > waitMsMax { return .blocked(until: until) }
+                state.update(host) { host in
+                    host.machine.wait(run, delayMs: delayMs)
+                    host.waiters.append(Waiter(run: run, task: waiter))
                 }
-                if let answer { continuation.resume(returning: answer) } else { watch(host) }
+                return nil
             }
-        } onCancel: {
-            dismissWaiters(at: host, with: .cancelled) { $0.ticket == ticket }
+            if answer == nil { watch(host) }
+            return answer
+        } onCancel: { ticket in
+            dismissWaiters(at: host, with: .cancelled) { $0.task.ticket == ticket }
         }
     }
 
@@ -172,7 +167,7 @@ public final class SharedHosts: Sendable {
             for waiter in waiters { state.hosts[host]?.machine.gaveUp(waiter.run) }
             return waiters
         }
-        for waiter in sentAway { waiter.continuation.resume(returning: .blocked(until: instant)) }
+        for waiter in sentAway { waiter.task.resume(returning: .blocked(until: instant)) }
     }
 
     /// Ends a run's waits at the hosts that these overrides cover, so that their new delay applies.
@@ -198,7 +193,7 @@ public final class SharedHosts: Sendable {
             state.hosts[host] = known
             return found
         }
-        for waiter in dismissed { waiter.continuation.resume(returning: answer) }
+        for waiter in dismissed { waiter.task.resume(returning: answer) }
         watch(host)
     }
 
@@ -233,7 +228,7 @@ public final class SharedHosts: Sendable {
             known.waiters.removeAll { $0.run == run }
             return waiters.filter { $0.run == run }
         }
-        for waiter in served { waiter.continuation.resume(returning: .begins) }
+        for waiter in served { waiter.task.resume(returning: .begins) }
         watch(host)
     }
 }

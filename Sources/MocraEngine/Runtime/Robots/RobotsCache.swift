@@ -88,15 +88,10 @@ final class RobotsCache: Sendable {
         let scope: Scope
     }
 
-    private struct Waiter {
-        let id: Int
-        let continuation: CheckedContinuation<Lookup, Never>
-    }
-
     private struct State {
         var responses: LRUCache<Key, (response: Response, receivedAt: LoopInstant)>
         /// The fetches in flight, each with the runs that wait for it, oldest first.
-        var fetches: [Key: [Waiter]] = [:]
+        var fetches: [Key: [TaskWaiter<Lookup>]] = [:]
 
         mutating func hit(_ key: Key, ttlMs: Int, at now: LoopInstant) -> Lookup? {
             guard let (response, receivedAt) = responses.value(for: key) else { return nil }
@@ -106,38 +101,33 @@ final class RobotsCache: Sendable {
     }
 
     private let state: Mutex<State>
-    private let lastWaiter = Atomic<Int>(0)
 
     init(bytesMax: Int = 32 << 20) { state = Mutex(State(responses: LRUCache(bytesMax: bytesMax))) }
 
     /// Returns a response that is fresh for a run with this TTL. Waits while another run fetches it.
     func lookup(_ key: Key, ttlMs: Int, at now: LoopInstant) async -> Lookup {
-        let id = lastWaiter.add(1, ordering: .relaxed).newValue
-        return await withTaskCancellationHandler {
-            await withCheckedContinuation { continuation in
-                let result = state.withLock { state -> Lookup? in
-                    if Task.isCancelled { return .cancelled }
-                    if let hit = state.hit(key, ttlMs: ttlMs, at: now) { return hit }
-                    guard state.fetches[key] != nil else {
-                        state.fetches[key] = []
-                        return .miss
-                    }
-                    state.fetches[key]?.append(Waiter(id: id, continuation: continuation))
-                    return nil
+        await TaskWaiter<Lookup>.suspend { waiter in
+            state.withLock { state -> Lookup? in
+                if Task.isCancelled { return .cancelled }
+                if let hit = state.hit(key, ttlMs: ttlMs, at: now) { return hit }
+                guard state.fetches[key] != nil else {
+                    state.fetches[key] = []
+                    return .miss
                 }
-                if let result { continuation.resume(returning: result) }
+                state.fetches[key]?.append(waiter)
+                return nil
             }
-        } onCancel: {
+        } onCancel: { ticket in
             state.withLock { state in
-                let index = state.fetches[key]?.firstIndex { $0.id == id }
+                let index = state.fetches[key]?.firstIndex { $0.ticket == ticket }
                 return index.flatMap { state.fetches[key]?.remove(at: $0) }
-            }?.continuation.resume(returning: .cancelled)
+            }?.resume(returning: .cancelled)
         }
     }
 
     /// Ends the fetch that followed a miss. Without a response, the first waiting run takes it over.
     func finish(_ key: Key, with response: Response?, at now: LoopInstant) {
-        let waiters = state.withLock { state -> [Waiter] in
+        let waiters = state.withLock { state -> [TaskWaiter<Lookup>] in
             var waiters = state.fetches.removeValue(forKey: key) ?? []
             guard let response else {
                 guard !waiters.isEmpty else { return [] }
@@ -148,9 +138,7 @@ final class RobotsCache: Sendable {
             state.responses.insert((response, now), for: key, bytes: Self.bytes(key, response))
             return waiters
         }
-        for waiter in waiters {
-            waiter.continuation.resume(returning: response.map { .hit($0, ageMs: 0) } ?? .miss)
-        }
+        for waiter in waiters { waiter.resume(returning: response.map { .hit($0, ageMs: 0) } ?? .miss) }
     }
 
     /// The scope's cached rules for the wanted origins, most recently used first, up to `bytesMax`.
