@@ -44,7 +44,7 @@ extension Engine {
     /// By step of a module, the number of inputs whose page was refetched. `resets` allows that once more.
     package func fallbackGates(of module: String, resets: Bool) async throws(StoreError) -> [String: Int]? {
         try await withRun { run throws(StoreError) in
-            try await run.context.durable?.fallbackGates(of: module, resets: resets)
+            try await run.context.durable?.steps.fallbackGates(of: module, resets: resets)
         }
     }
 
@@ -69,7 +69,7 @@ extension Engine {
     package var moduleNames: [String] { currentRun?.context.modules.map(\.name) ?? [] }
 
     /// The outage that the process's runs wait for. Complexity: O(1).
-    package var outage: Outage? { currentRun?.context.outages.current }
+    package var outage: Outage? { currentRun?.context.network.outages.current }
 
     /// The connections and buffers of the run's loops.
     package func loops() async -> [LoopStatistics] { await withRun { await $0.handle.loops() } ?? [] }

@@ -1,8 +1,8 @@
 import MocraFastPath
 import Synchronization
 
-/// One execution of a plan, or of one of its shards. It opens the run's state, starts its lanes, waits for
-/// the end, and closes everything in order.
+/// One execution of a plan, or of one of its shards. It starts the parts of `RunWiring`, waits for the end,
+/// and closes them in order.
 ///
 /// Isolation: any thread.
 final class Run: Sendable {
@@ -11,14 +11,11 @@ final class Run: Sendable {
     /// How long they get after a permanent cancellation.
     private static let lastDelivery: Duration = .milliseconds(500)
 
-    let lanes: [CrawlLane]
-    let context: RunContext
-    let features: [any Feature]
+    private let wiring: RunWiring
     /// Reports and operators' calls visit the lanes and the store, which must not close meanwhile.
     let gate = ReportGate()
     private let options: RunOptions
     private let downloader: any Downloader
-    private let state: RunState?
     private let ownsParsers: Bool
     private let startedAt: LoopInstant
     /// Whether the run was stopped from outside, and not by a limit or its module.
@@ -32,57 +29,35 @@ final class Run: Sendable {
     /// The deliveries, once the lanes have ended.
     private let lastDeliveries = Mutex<Task<EngineError?, Never>?>(nil)
 
+    var lanes: [CrawlLane] { wiring.lanes }
+    var context: RunContext { wiring.context }
+    var features: [any Feature] { wiring.features }
+    private var state: RunState? { wiring.state }
     var handle: RunHandle { RunHandle(lanes: lanes, context: context) }
     var workflows: WorkflowDriver { WorkflowDriver(lanes: lanes, context: context) }
     var shard: ShardEndpoint? { ShardEndpoint(lanes, context, features) }
     private var reporter: RunReporter {
-        RunReporter(lanes: lanes, context: context, features: features, startedAt: startedAt)
+        RunReporter(
+            lanes: lanes, context: context, features: features, lists: wiring.lists, startedAt: startedAt)
     }
 
-    /// Opens the run's state and prepares its modules. On an error the downloader is shut down.
-    ///
-    /// - Parameters:
-    ///   - loops: The shared loops behind the downloader, if it has borrowed them.
-    ///   - store: Nil for the one that the configuration names.
+    /// The parameters are those of `RunWiring`. On an error the downloader is shut down.
     init(
         _ plan: RunPlan, _ options: RunOptions, downloader: any Downloader, loops: PooledDownloader?,
         store: (any Store)?, events: EventBus, freeBytes: @escaping DiskIntake.FreeBytes
     ) async throws(EngineError) {
-        let (laneCount, state): (Int, RunState?)
-        laneCount = downloader.lanes.count
         do throws(EngineError) {
-            try plan.checkRoutes()
-            let firstThread = options.lifeCycle.storeThread(firstLoop: loops?.firstLoop ?? 0)
-            state = try await RunStateOpener(
-                plan: plan, options: options, laneCount: laneCount, firstThread: firstThread
-            )
-            .open(store ?? options.lifeCycle.providedStore, freeBytes: freeBytes)
+            wiring = try await RunWiring(
+                plan, options, downloader, loops: loops, store: store, events: events, freeBytes: freeBytes)
         } catch {
             await downloader.shutdown()
             throw error
         }
-        let context = RunContext(plan, options, state, loops: loops, laneCount: laneCount, events: events)
-        if state == nil {
-            for case let sink as any FileSink in plan.sinks { sink.files.assign(to: "\(context.run)") }
-        }
-        let features: [any Feature]
-        do throws(EngineError) {
-            try DescriptorLimit.check()
-            features = try await plan.features(context, options)
-            try await context.lifeCycle.preProcess(context)
-        } catch {
-            await plan.cache.close()
-            await state?.close()
-            await downloader.shutdown()
-            if loops == nil { context.parserPool.stop() }
-            throw error
-        }
-        (self.context, self.options, self.downloader, self.state) = (context, options, downloader, state)
-        (ownsParsers, ticker) = (loops == nil, options.runtime?.ticker ?? RunTicker())
-        lanes = downloader.lanes.enumerated().map {
-            CrawlLane($1, index: $0, context: context, features: features)
-        }
-        (self.features, startedAt) = (features, .now())
+        self.options = options
+        self.downloader = downloader
+        ownsParsers = loops == nil
+        ticker = options.runtime?.ticker ?? RunTicker()
+        startedAt = .now()
     }
 
     // MARK: Control
@@ -92,7 +67,7 @@ final class Run: Sendable {
         if context.coordinator.noteStop(cause), cause == .asked, context.lifeCycle.isInterruptedByStop {
             wasInterrupted.store(true, ordering: .relaxed)
         }
-        if cause == .asked { context.patience?.interrupt() }
+        if cause == .asked { context.outputs.patience?.interrupt() }
         for lane in lanes { lane.requestStop() }
     }
 
@@ -104,7 +79,7 @@ final class Run: Sendable {
 
     func cancel() {
         isCancelled.store(true, ordering: .releasing)
-        context.patience?.interrupt()
+        context.outputs.patience?.interrupt()
         context.coordinator.end(.cancelled)
         // A server that takes no items would hold up the end.
         lastDeliveries.withLock { $0 }?.cancel()
@@ -128,18 +103,19 @@ final class Run: Sendable {
     ///   may.
     func start(began: () -> Bool) {
         context.fence?.guardDeliveries(of: context.plan.sinks)
-        if let patience = context.patience {
+        if let patience = context.outputs.patience {
             if let timeLimit { patience.interrupt(at: timeLimit) }
             for case let sink as any UploadingSink in context.lifeCycle.ownSinks(context.plan) {
                 sink.setPatience(patience)
             }
         }
         context.telemetry.events.tell(.runBegan(context.run))
-        workflows.startRestBeforeCompletion(features)
-        for feature in features { feature.start(lanes, context) }
-        let deliveries = startDeliveries()
-        connectLanes()
-        if began() { seed() }
+        let deliveries = wiring.connect()
+        if began() {
+            // Later changes to the overrides reach the lanes through `Engine.order`.
+            if let orders = options.hostOrders?.all, !orders.isEmpty { handle.apply(orders) }
+            wiring.seed()
+        }
         let ticks = ticker.add(deadline: [timeLimit, context.fence?.deadline].compactMap(\.self).min(), tick)
         started.withLock { $0 = (deliveries, ticks) }
     }
@@ -150,55 +126,6 @@ final class Run: Sendable {
             await context.coordinator.waitForEnd()
         } onCancel: {
             cancel()
-        }
-    }
-
-    /// Feeds the sinks from the outbox. The task returns their first error.
-    private func startDeliveries() -> Task<EngineError?, Never>? {
-        guard let durable = context.durable else { return nil }
-        durable.outbox.setHeld(context.outputHold != nil)
-        return Task { [coordinator = context.coordinator, hold = context.outputHold, features] in
-            guard await hold?.waitForRelease() != false else { return nil }
-            durable.outbox.setHeld(false)
-            let failure = Mutex<EngineError?>(nil)
-            let onFailure: @Sendable (EngineError) -> Void = { error in
-                failure.withLock { $0 = $0 ?? error }
-                coordinator.end(.failed(error))
-            }
-            async let others: Void = Self.deliver(features, onFailure)
-            await durable.outbox.drain(onFailure: onFailure)
-            await others
-            return failure.withLock { $0 }
-        }
-    }
-
-    private static func deliver(_ features: [any Feature], _ onFailure: (EngineError) -> Void) async {
-        do throws(EngineError) {
-            for feature in features { try await feature.deliver() }
-        } catch {
-            onFailure(error)
-        }
-    }
-
-    private func connectLanes() {
-        let (lanes, context) = (lanes, context)
-        for lane in lanes { lane.post { $0.connect(lanes) } }
-        context.durable?.connect(lanes.map { lane in { lane.post(.frontier(.delivery($0))) } })
-        state?.intake?.onResume { for lane in lanes { lane.resume() } }
-        // All seeds are outstanding before the first of them can finish.
-        context.coordinator.addOutstanding(state == nil ? context.modules.count : 1)
-    }
-
-    /// Gives each module its start input, or resumes the stored work.
-    private func seed() {
-        // Later changes to the overrides reach the lanes through `Engine.order`.
-        if let orders = options.hostOrders?.all, !orders.isEmpty { handle.apply(orders) }
-        if let state { return RunResumption(state: state, lanes: lanes, context: context).begin() }
-        for (index, module) in context.modules.enumerated() {
-            // Posted, because an earlier module may have blocked the lane's thread.
-            let input = StepInput(
-                moduleIndex: index, nodeIndex: module.start.node, value: module.start.input, depth: 0)
-            lanes[index % lanes.count].post(.input(input))
         }
     }
 
@@ -224,7 +151,7 @@ final class Run: Sendable {
         if isPeriodic {
             state?.tick(at: now)
             context.durable?.sieve.tick()
-            context.storeStalls.sample(isStalled: state?.store.isStalled == true)
+            context.telemetry.storeStalls.sample(isStalled: state?.store.isStalled == true)
             workflows.releaseExpired()
         }
         guard let timeLimit, context.coordinator.stopCause == nil else { return deadline }
@@ -259,10 +186,11 @@ final class Run: Sendable {
         if let error = await closeFeatures() { failure = failure ?? .sink(error) }
         let (sinkError, isLate) = await finish(deliveries, after: end, isPermanent: isPermanent)
         if let sinkError, !end.isCancelled, !isLate { failure = failure ?? unlessAbandoned(sinkError) }
-        if failure != nil { context.patience?.interrupt() }
+        if failure != nil { context.outputs.patience?.interrupt() }
         let unwritten = await closeSinks(after: isLate || sinkError != nil ? nil : end)
         if !isLate { failure = failure ?? (end.isCancelled ? unwritten : unlessAbandoned(unwritten)) }
-        let leavesUploads = failure == nil && !end.isCancelled && context.patience?.abandoned.isEmpty == false
+        let leavesUploads =
+            failure == nil && !end.isCancelled && context.outputs.patience?.abandoned.isEmpty == false
         if leavesUploads { end = interruptedEnd() }
         if failure == nil, !isLate, !leavesUploads, !end.isCancelled {
             let wasInterrupted = wasInterrupted.load(ordering: .relaxed)
@@ -285,7 +213,7 @@ final class Run: Sendable {
         var summary = reporter.summary(end, progress)
         if isLate || leavesUploads { summary.leaveItems() }
         summary.progress.notices += await context.lifeCycle.postProcess(summary, context)
-        await context.cache.close()
+        await context.plan.cache.close()
         context.telemetry.events.tell(.runEnded(summary))
         if let failure { throw failure }
         guard closing.isLedgerRight, progress.ledger.isBalanced else { throw .ledger(progress.ledger) }
@@ -294,7 +222,9 @@ final class Run: Sendable {
 
     /// An upload that an interruption has ended is no failure, since a resume repeats it.
     private func unlessAbandoned(_ error: EngineError?) -> EngineError? {
-        if case .sink(let cause)? = error, context.patience?.abandoned.contains(cause) == true { return nil }
+        if case .sink(let cause)? = error, context.outputs.patience?.abandoned.contains(cause) == true {
+            return nil
+        }
         return error
     }
 
@@ -309,9 +239,10 @@ final class Run: Sendable {
     /// Ends everything that can add to the outbox, once the lanes have closed.
     private func closeFeatures() async -> SinkError? {
         context.durable?.connect([])
+        await wiring.lists?.stop()
         for feature in features { await feature.stop() }
         var error: SinkError?
-        if let hold = context.outputHold {
+        if let hold = context.outputs.hold {
             error = await hold.end(await reporter.progress(), context.modules)
         }
         context.durable?.outbox.close()
@@ -367,7 +298,7 @@ final class Run: Sendable {
     private func closeSinks(after end: RunCoordinator.End?) async -> EngineError? {
         let sinks = context.lifeCycle.ownSinks(context.plan)
         // Closing a file replaces it, even without items.
-        guard !sinks.isEmpty, context.outputHold?.keepsFiles != true else { return nil }
+        guard !sinks.isEmpty, context.outputs.hold?.keepsFiles != true else { return nil }
         let uploading = sinks.compactMap { $0 as? any UploadingSink }
         let rotated = sinks.compactMap { ($0 as? any FileSink)?.files }.filter { $0.numbered != nil }
         let archives = sinks.compactMap { $0 as? WARCSink }
@@ -383,32 +314,11 @@ final class Run: Sendable {
             }
         }
         let errors = await withTaskCancellationHandler {
-            await Self.close(sinks)
+            await RunDeliveries.close(sinks)
         } onCancel: {
-            context.patience?.interrupt()
+            context.outputs.patience?.interrupt()
         }
         return errors.compactMap(unlessAbandoned).first ?? errors.first
-    }
-
-    /// Closes all sinks at once, since each may have to wait for its server. Returns their errors in order.
-    private static func close(_ sinks: [any Sink]) async -> [EngineError] {
-        @Sendable func close(_ sink: any Sink) async -> SinkError? {
-            do throws(SinkError) {
-                try await sink.close()
-                return nil
-            } catch {
-                return error
-            }
-        }
-        if sinks.count == 1 { return await close(sinks[0]).map { [.sink($0)] } ?? [] }
-        return await withTaskGroup(of: (index: Int, error: SinkError)?.self) { group in
-            for (index, sink) in sinks.enumerated() {
-                group.addTask { await close(sink).map { (index, $0) } }
-            }
-            var failures: [(index: Int, error: SinkError)] = []
-            for await case let failure? in group { failures.append(failure) }
-            return failures.sorted { $0.index < $1.index }.map { EngineError.sink($0.error) }
-        }
     }
 
     /// Gives up a run whose lane a module has blocked, since an orderly end would wait for that lane. A
@@ -418,7 +328,8 @@ final class Run: Sendable {
             return Supervisor.startAgain(
                 since: EngineError.stuck(afterMs: context.limits.moduleTimeoutMs).description)
         }
-        _ = await TimeLimit.result(withinMs: 5_000) { [sinks = context.plan.sinks] in await Self.close(sinks)
+        _ = await TimeLimit.result(withinMs: 5_000) { [sinks = context.plan.sinks] in
+            await RunDeliveries.close(sinks)
         }
     }
 

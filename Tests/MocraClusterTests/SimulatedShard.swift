@@ -73,7 +73,7 @@ final class SimulatedShard {
     func crawlPage() throws {
         var next: FrontierStore.Candidate?
         try frontier.table.scan(from: FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)) { key, value in
-            next = try? frontier.candidate(FrontierRow(value), key)
+            next = try? frontier.modules.candidate(FrontierRow(value), key)
             return false
         }
         guard let page = next, let place = page.payload.place, let number = Int(page.url.path.dropFirst())

@@ -32,15 +32,15 @@ struct ConfiguredEngineTests {
             configuration.download.effectiveUserAgent == "mocra/\(Engine.version) (+https://example.org/bot)")
         try configuration.set("download_config.user_agent", "Other/2.0 x")
         #expect(configuration.download.effectiveUserAgent == "Other/2.0 x")
-        #expect(RunContext.productToken(of: "Other/2.0 x") == "Other")
-        #expect(RunContext.productToken(of: "(none)") == "mocra")
+        #expect(RunPoliteness.productToken(of: "Other/2.0 x") == "Other")
+        #expect(RunPoliteness.productToken(of: "(none)") == "mocra")
     }
 
     /// RFC 9309 §2.2.1: the product token is part of the User-Agent header, and is case-insensitive.
     @Test("robots.txt groups match the User-Agent's product token, ignoring case")
     func theTokenOfTheUserAgentField() {
         let field = "ExampleBot/0.1 (https://www.example.com/bot.html)"
-        let token = RunContext.productToken(of: field)
+        let token = RunPoliteness.productToken(of: field)
         #expect(token == "ExampleBot")
         let file = Array("user-agent: EXAMPLEBOT\ndisallow: /x".utf8)
         let rules = RobotsRules.parse(file.span, productToken: token)

@@ -94,7 +94,7 @@ struct EngineLeaseTests {
 
     @Test func `a run cancelled by the expiry of its node's lease stays cancelled after a renewal`() async {
         let lease = LeaseDeadline()
-        let coordinator = RunCoordinator(laneCount: 1, moduleCount: 1, pagesMax: nil)
+        let coordinator = RunCoordinator(laneCount: 1)
         let fence = RunFence(lease, coordinator)
         #expect(!fence.permitsSending())
         lease.extend(to: LoopInstant.now().advanced(byMs: 3_600_000))
@@ -115,7 +115,7 @@ struct EngineLeaseTests {
             escapesFormulas: false
         ) { _ in }
         let shares = shared.makeShares()
-        let coordinator = RunCoordinator(laneCount: 1, moduleCount: 1, pagesMax: nil)
+        let coordinator = RunCoordinator(laneCount: 1)
         RunFence(isValid ? lease(ms: 3_600_000) : LeaseDeadline(), coordinator).guardDeliveries(of: shares)
         try await shares[0].write(ItemBatch(lines: Array("1\n".utf8), count: 1))
         if isValid {

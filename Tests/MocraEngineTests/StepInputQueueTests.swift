@@ -4,7 +4,9 @@ import Testing
 
 struct StepInputQueueTests {
     private func input(node: Int, _ value: Int) -> StepInput {
-        StepInput(moduleIndex: 0, nodeIndex: node, value: value, depth: 0)
+        StepInput(
+            hold: RunHold(RunCoordinator(laneCount: 1)), moduleIndex: 0, nodeIndex: node, value: value,
+            depth: 0)
     }
 
     private func drain(_ queue: inout StepInputQueue) -> [Int?] {

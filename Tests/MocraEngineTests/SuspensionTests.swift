@@ -158,22 +158,23 @@ struct SuspensionTests {
     @Test
     func `a run cannot complete while an approval is being processed, and accepts none after its end`() async
     {
-        let coordinator = RunCoordinator(laneCount: 1, moduleCount: 1, pagesMax: nil)
-        coordinator.addOutstanding(1)
+        let coordinator = RunCoordinator(laneCount: 1)
+        let page = RunHold(coordinator)
+        let decision = Box<RunHold>()
         // A decision arrives just as the last page finishes.
         coordinator.beforeCompletion {
-            #expect(coordinator.addOutstandingFromOutside())
+            decision.value = RunHold(fromOutside: coordinator)
             return false
         }
-        coordinator.removeOutstanding(1)
+        page.release()
         coordinator.beforeCompletion(nil)
-        #expect(coordinator.addOutstandingFromOutside(), "the run ended beside a decision")
-        coordinator.removeOutstanding(2)
+        #expect(decision.value != nil && !coordinator.hasEnded, "the run ended beside a decision")
+        decision.value?.release()
         guard case .completed = await coordinator.waitForEnd() else {
             Issue.record("not completed")
             return
         }
-        #expect(!coordinator.addOutstandingFromOutside())
+        #expect(RunHold(fromOutside: coordinator) == nil)
     }
 
     /// Cancels the engine at random moments to simulate crashes, and makes decisions at random.

@@ -1,6 +1,6 @@
 import Testing
 
-/// Core page processing must not refer to features, nor features to the lane. `FolderOrder` covers the
+/// Core page processing must not refer to features, nor features to the core's parts. `FolderOrder` covers the
 /// features' types.
 @Suite struct PagePathTests {
     private static let root = FolderOrder.root
@@ -9,7 +9,8 @@ import Testing
         "Runtime/Pipeline/FailureHandler", "Runtime/Pipeline/StepCall", "Runtime/Lane/CrawlLane",
         "Runtime/Commit/CommitPath", "Runtime/Commit/InMemoryCommitPath",
         "Runtime/Commit/PersistentCommitPath",
-        "Runtime/Commit/PageCommit",
+        "Runtime/Commit/PageCommit", "Runtime/Commit/DurableRun", "Runtime/Commit/StoredPages",
+        "Runtime/Commit/StoredQueue", "Runtime/Commit/StorePartitions", "Runtime/Run/RunCoordinator",
     ]
     private static let featureWords = [
         "login", "loggedout", "signin", "auth", "search", "form", "render", "browser", "recrawl", "history",
@@ -19,6 +20,12 @@ import Testing
     /// Identifiers specific to URL lists. The engine's core may use them on a few lines.
     private static let listWords = [
         "isList", "listInput", "ListInput", "ListRetries", "ListSt", "PipedInputs", "unfetched",
+    ]
+    /// What a feature reaches only through `Attempt`, `FeatureContext` and `RunServices`.
+    private static let coreNames: Set = [
+        "CrawlLane", "assumeIsolated", "LaneFrontier", "LaneStore", "RunContext", "RunStorage",
+        "RunCoordinator",
+        "WorkGauge", "DurableRun", "StorePartitions", "FrontierStore", "PageCommit", "Transaction",
     ]
     private static let listLinesMax = 5
     private static let leaseEnds = ["putBack", "finish", "bury", "refuse", "retry"].map { "frontier.\($0)(" }
@@ -38,14 +45,9 @@ import Testing
                 return "only CrawlLane.settle ends a lease"
             }
             if path.hasPrefix("Stages/"),
-                line.contains("isolated CrawlLane") || line.contains("assumeIsolated")
+                let name = line.identifiers.map(\.name).first(where: coreNames.contains)
             {
-                return "a stage uses its Attempt, and not the lane"
-            }
-            if path.hasPrefix("Stages/"),
-                ["addOutstanding", "removeOutstanding"].contains(where: line.contains)
-            {
-                return "a feature keeps its run open with a RunHold"
+                return "a feature uses its Attempt, FeatureContext and RunServices, and not \(name)"
             }
             return nil
         }
@@ -88,7 +90,8 @@ import Testing
             ("Runtime/Lane/CrawlLane+New.swift", "if record.isRendered {}"),
             ("Runtime/Robots/New.swift", "lane.frontier.putBack(id)"),
             ("Stages/New/New.swift", "func run(on lane: isolated CrawlLane) {}"),
-            ("Stages/New/New.swift", "context.coordinator.addOutstanding(1)"),
+            ("Stages/New/New.swift", "init(_ context: RunContext) {}"),
+            ("Stages/New/New.swift", "func write(to frontier: FrontierStore) {}"),
         ])
     func aPlantedFaultIsFound(path: String, line: String) {
         #expect(Self.faults(SourceText(path: Self.root + path, text: line + "\n")).count == 1)

@@ -97,7 +97,12 @@ package final class StoredRun: Sendable {
     package var domains: DomainReport { DomainReport(queue: queue) }
 
     /// The URL's history in each module and step that has found it.
-    package func history(of url: WebURL) throws(StoreError) -> [URLHistory] {
+    ///
+    /// - Parameter times: Reads a feature's rows of the URL in one module and step.
+    func history(
+        of url: WebURL,
+        times: (WebURL, _ module: String, _ step: String, any Store) throws(StoreError) -> [URLHistory.Time]
+    ) throws(StoreError) -> [URLHistory] {
         let url = url.withoutCredentials.canonicalized()
         try opening.absent.requirePresent(hostKey: opening.layout.hostKey(of: url), in: store.path)
         var histories: [URLHistory] = []
@@ -114,7 +119,7 @@ package final class StoredRun: Sendable {
                 var history = try history(url, module, row)
                 history.step = step
                 let name = step ?? opening.modules.steps(of: module).first ?? ""
-                history.revisits = try RevisitStatus(url, module: module, step: name, run: store)
+                history.times = try times(url, module, name, store)
                 histories.append(history)
             }
         }

@@ -11,7 +11,7 @@ final class SimulatedCrawl {
         var frontier: FrontierMachine<Int>
         var admission: AdmissionMachine
         var classifier = ResponseClassifier(
-            errors: ErrorPolicyMachine(ErrorPolicy(requestMaxRetries: 3), budget: RunContext.retryBudget),
+            errors: ErrorPolicyMachine(ErrorPolicy(requestMaxRetries: 3), budget: RunRetries.budget),
             maxRedirects: 5)
         var backlog = CommitBacklog<Fetch>()
         var facts = AdmissionMachine.Facts(busyWorkers: 0)

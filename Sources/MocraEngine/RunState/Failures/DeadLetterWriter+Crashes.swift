@@ -19,7 +19,7 @@ extension DeadLetterWriter {
         guard let row = try frontier.queuedRow(key) else { return }
         var candidate: Candidate
         do throws(RowError) {
-            candidate = try frontier.candidate(row, key)
+            candidate = try frontier.modules.candidate(row, key)
         } catch {
             throw .corrupt(path: frontier.store.path, reason: "a frontier row: \(error)")
         }

@@ -145,7 +145,7 @@ struct CrawlImport: Sendable {
     private func candidate(_ row: FrontierRow) throws(StoreError) -> FrontierStore.Candidate {
         let row = try renumbered(row)
         do throws(RowError) {
-            return try frontier.link(row)
+            return try frontier.modules.link(row)
         } catch {
             throw crawl.invalid("it has \(error.reason)")
         }

@@ -14,18 +14,18 @@ struct OutputPage: Sendable {
     var request: [UInt8]
 
     /// The request. Nil if it must not be sent again, or its step no longer exists.
-    func candidate(in frontier: FrontierStore) throws(StoreError) -> FrontierStore.Candidate? {
+    func candidate(_ modules: ModuleNumbers, in store: any Store) throws(StoreError) -> QueueCandidate? {
         guard !request.isEmpty else { return nil }
         do throws(RowError) {
             let bytes = request
             let row = unsafe try FrontierRow(bytes.span.bytes)
-            guard frontier.modules.isRegistered(row.node) else { return nil }
+            guard modules.isRegistered(row.node) else { return nil }
             let key = FrontierKey(host: 0, order: 0, depth: 0, sequence: number)
-            var candidate = try frontier.candidate(row, key)
+            var candidate = try modules.candidate(row, key)
             candidate.payload.place = nil
             return candidate
         } catch {
-            throw .corrupt(path: frontier.store.path, reason: "the request for \(url): \(error)")
+            throw .corrupt(path: store.path, reason: "the request for \(url): \(error)")
         }
     }
 }

@@ -143,7 +143,8 @@ struct FrontierReader {
         do throws(RowError) {
             let row = try FrontierRow(value)
             return QueuedURL(
-                candidate: try frontier.candidate(row, key), tries: row.tries, notBefore: row.notBefore)
+                candidate: try frontier.modules.candidate(row, key), tries: row.tries,
+                notBefore: row.notBefore)
         } catch {
             throw .corrupt(path: frontier.store.path, reason: "table frontier: \(error)")
         }

@@ -22,6 +22,14 @@ extension FrontierStore {
         /// When it was written.
         var endedAt: LoopInstant?
 
+        /// Adds the URLs of a later admission in the same commit.
+        mutating func addURLs(of other: Admission) {
+            queued += other.queued
+            newCount += other.newCount
+            refusedStarts += other.refusedStarts
+            transfers += other.transfers
+        }
+
         /// The URLs that are new, or that another partition may find to be.
         var discovered: [WebURL] {
             let all = queued.flatMap { sequence(first: $0, next: \.next) }

@@ -6,17 +6,6 @@ import MocraFastPath
 /// meta row "applied/" sender: the sequence of a shard's last row that was applied (8 bytes)
 /// ```
 extension FrontierStore {
-    /// A link of a `TransferRow` as a candidate.
-    ///
-    /// Errors: for a step that is not registered.
-    func link(_ row: FrontierRow) throws(RowError) -> Candidate {
-        var link = try candidate(row, FrontierKey(host: 0, order: 0, depth: 0, sequence: 0))
-        var pending = link.payload
-        (pending.request.notBefore, pending.lineage) = (row.notBefore, row.lineage)
-        link.payload = pending
-        return link
-    }
-
     /// Applies what another partition has committed for this one.
     func receive(_ transfer: Transfer, _ batch: inout StoreBatch) throws(StoreError) -> Admission {
         batch.delete(.queue, TransferRow.key(transfer.sequence))

@@ -67,7 +67,7 @@ extension FrontierStore {
         var candidate = Candidate(entry)
         candidate.payload.place = nil
         var writer = RowWriter(capacity: 128)
-        frontierRow(candidate, RequestTries(), notBefore: nil, modules).write(to: &writer)
+        modules.row(of: candidate).write(to: &writer)
         return writer.bytes
     }
 
@@ -84,7 +84,7 @@ extension FrontierStore {
             let row = unsafe try FrontierRow(task.origin.span.bytes)
             // A refetch is useless if either step is no longer registered.
             guard modules.isRegistered(row.node), modules.isRegistered(task.node) else { return nil }
-            page = try candidate(row, FrontierKey(host: 0, order: 0, depth: 0, sequence: 0))
+            page = try modules.candidate(row, FrontierKey(host: 0, order: 0, depth: 0, sequence: 0))
             node = try modules.position(task.node).node
         } catch {
             throw .corrupt(path: store.path, reason: "the page that an input came from: \(error)")

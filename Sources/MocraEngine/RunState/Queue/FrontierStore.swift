@@ -8,9 +8,8 @@ import MocraFastPath
 ///
 /// Guard of `@unchecked Sendable`: used on its partition's store thread only, once it was handed over.
 final class FrontierStore: @unchecked Sendable {
-    typealias Candidate = FrontierCandidate<PendingRequest>
-    /// A URL that was found, with the reason why its lane refuses it, if it does.
-    typealias Found = (candidate: Candidate, refusal: SkipReason?)
+    typealias Candidate = QueueCandidate
+    typealias Found = FoundCandidate
 
     /// A page's plain links, with the reason why their lane refuses them all, if it does.
     typealias FoundLinks = (links: PlainLinks, refusal: SkipReason?)
@@ -504,28 +503,6 @@ final class FrontierStore: @unchecked Sendable {
         }
     }
 
-    /// Converts a stored row into a lane's candidate.
-    func candidate(_ row: FrontierRow, _ key: FrontierKey) throws(RowError) -> Candidate {
-        let position = try modules.position(row.node)
-        var pending = PendingRequest(
-            request: row.request, moduleIndex: position.module, nodeIndex: position.node, parent: row.parent,
-            redirectChain: row.redirectChain)
-        pending.place = StoredPlace(
-            key: key, parentLog: row.parentLog, lastLog: row.lastLog, deaths: row.deaths)
-        pending.laps = row.laps
-        pending.lineage = row.lineage
-        // An earlier version stored this unfiltered request.
-        if row.lineage == .root, row.request.dontFilter, row.redirectChain.isEmpty, row.fallsBackFor == nil {
-            pending.lineage = .row(key.sequence)
-        }
-        if let node = row.fallsBackFor {
-            pending.fallsBackFor = UInt16(clamping: try modules.position(node).node + 1)
-        }
-        return Candidate(
-            url: row.request.url, identity: row.identity, depth: row.depth, priority: row.priority,
-            parent: row.parent, payload: pending)
-    }
-
     /// The origins that a module's credentials are for.
     func origins(module: Int) throws(StoreError) -> Set<String> {
         let name = originsName(module)
@@ -570,21 +547,6 @@ final class FrontierStore: @unchecked Sendable {
     func frontierRow(
         _ candidate: Candidate, _ tries: RequestTries, notBefore: WallClockInstant?
     ) -> FrontierRow {
-        Self.frontierRow(candidate, tries, notBefore: notBefore, modules)
-    }
-
-    static func frontierRow(
-        _ candidate: Candidate, _ tries: RequestTries, notBefore: WallClockInstant?, _ modules: ModuleNumbers
-    ) -> FrontierRow {
-        let pending = candidate.payload
-        return FrontierRow(
-            node: modules.number(module: pending.moduleIndex, node: pending.nodeIndex),
-            identity: candidate.identity, depth: candidate.depth, priority: candidate.priority,
-            request: pending.request, parent: pending.parent, redirectChain: pending.redirectChain,
-            tries: tries, notBefore: notBefore, parentLog: pending.place?.parentLog ?? 0,
-            lastLog: pending.place?.lastLog ?? 0, deaths: pending.place?.deaths ?? 0, laps: pending.laps,
-            fallsBackFor: pending.fallsBackFor == 0
-                ? nil : modules.number(module: pending.moduleIndex, node: Int(pending.fallsBackFor) - 1),
-            lineage: pending.lineage)
+        modules.row(of: candidate, tries, notBefore: notBefore)
     }
 }

@@ -64,7 +64,7 @@ struct LinkJudge {
     /// For a URL that no step has seen: one that was skipped, dead-lettered or read as a sitemap.
     private func verdictFromHistory(_ link: String) throws(StoreError) -> Verdict {
         guard let url = try? WebURL(link) else { return .problem(isBroken: true, reason: "not a valid URL") }
-        guard let history = try run?.history(of: url).first else {
+        guard let history = try run?.history(of: url, times: { _, _, _, _ in [] }).first else {
             return .problem(
                 isBroken: false,
                 reason: "not fetched because of robots.txt, nofollow, a private address, --exclude or a limit"

@@ -11,6 +11,9 @@ package struct URLHistory: Sendable {
         case dead(ErrorKind)
     }
 
+    /// A time with its JSON field and its label.
+    typealias Time = (field: String, label: String, time: WallClockInstant?)
+
     package var url: WebURL
     package var module: String
     package var fate: Fate
@@ -22,8 +25,8 @@ package struct URLHistory: Sendable {
     package var rowsDropped: Int?
     /// Set if the URL is known to a step other than the module's first.
     var step: String?
-    /// Set if the run tracks changes.
-    var revisits: RevisitStatus?
+    /// What features have stored about it.
+    var times: [Time] = []
     /// Whether it was skipped but is kept, and is fetched once the reason is gone.
     var isDeferred: Bool = false
     /// Whether it was put behind its host's other URLs.
@@ -54,7 +57,7 @@ package struct URLHistory: Sendable {
                     + " \(HumanText.count(rowsDropped)) oldest rows were dropped (store.retention.crawl_log)")
         }
         for fetch in fetches { lines.append("  " + fetch.text()) }
-        lines += revisits?.lines ?? []
+        for case (_, let label, let time?) in times { lines.append("  \(label): \(time.description)") }
         if case .queued(let notBefore, let tries) = fate {
             let moment = notBefore.map { "not before \($0)" } ?? "waiting for its host"
             lines.append("  next: \(moment)\(tries > 0 ? ", after \(tries) tries" : "")")
@@ -125,7 +128,7 @@ extension URLHistory: JSONRepresentable {
         writer.field("reaches_start", referrers.reachesSeed)
         if let shard = referrers.continuation?.shard { writer.field("referrer_shard", shard) }
         writer.field("log_dropped", rowsDropped != nil)
-        revisits?.writeFields(to: &writer)
+        for (field, _, time) in times { writer.field(field, time?.description) }
         writer.key("fetches")
         writer.beginArray()
         for fetch in fetches { writer.value(fetch) }

@@ -62,7 +62,7 @@ package struct TaskTag: Sendable, Equatable {
     static func priority(of request: Request) -> Int { request.meta[priorityKey].flatMap { Int($0) } ?? 0 }
 
     /// Gives a request its task's priority, which its own links inherit.
-    static func setPriority(_ priority: Int, of candidate: inout FrontierStore.Candidate) {
+    static func setPriority(_ priority: Int, of candidate: inout QueueCandidate) {
         guard priority != 0, StreamTask.priorities ~= priority else { return }
         candidate.payload.request.meta[priorityKey] = String(priority)
         // A request that continues a session must stay first.

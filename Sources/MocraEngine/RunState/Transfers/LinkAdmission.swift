@@ -57,10 +57,9 @@ final class LinkAdmission: @unchecked Sendable {
         entries = own
     }
 
-    /// Admits the next links, and returns how many URLs that has queued.
-    func admit(_ count: Int, _ batch: inout StoreBatch) throws(StoreError) -> Int {
+    /// Admits the next links.
+    func admit(_ count: Int, _ batch: inout StoreBatch) throws(StoreError) {
         let slice = next..<min(next + count, entries.count)
-        let queuedBefore = frontier.counts.ledger.queued
         let outOfScopeBefore = frontier.counts.outOfScope
         var groups: [Group] = []
         while next < slice.upperBound { groups.append(try nextGroup(below: slice.upperBound)) }
@@ -79,7 +78,6 @@ final class LinkAdmission: @unchecked Sendable {
         frontier.counts.waitingLinks -= isReplay ? counted : slice.count
         frontier.counts.outOfScope.write(since: outOfScopeBefore, &batch)
         frontier.count(RunCounters(), &batch)
-        return frontier.counts.ledger.queued - queuedBefore
     }
 
     private func link(at position: Int) -> (row: WaitingLinks, link: WaitingLinks.Link) {
@@ -205,7 +203,7 @@ final class LinkAdmission: @unchecked Sendable {
     private func readmit(_ position: Int, _ batch: inout StoreBatch) throws(StoreError) {
         let (row, link) = link(at: position)
         // This fails for a step that is no longer registered. Its URL then keeps its state.
-        guard let candidate = try? frontier.link(try row.row(of: link)) else { return }
+        guard let candidate = try? frontier.modules.link(try row.row(of: link)) else { return }
         let admission = try frontier.admit([(candidate, nil)], parentLog: row.head.parentLog, &batch)
         frontier.unannounced.firstKeys += admission.queued.map(\.key)
         countedLinks += 1

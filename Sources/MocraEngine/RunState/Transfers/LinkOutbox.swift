@@ -227,7 +227,7 @@ final class LinkOutbox {
 
     private func row(of content: Transfer.Content, parentLog: UInt64) -> [UInt8] {
         TransferRow.value(content, parentLog: parentLog) {
-            FrontierStore.frontierRow($0, RequestTries(), notBefore: $0.payload.request.notBefore, modules)
+            modules.row(of: $0, notBefore: $0.payload.request.notBefore)
         }
     }
 

@@ -56,7 +56,7 @@ enum ShardMessage: Sendable {
             }
             let transfer = try TransferRow(bytes)
             let links = try transfer.links.map { row, refusal throws(RowError) in
-                (try frontier.link(row), refusal)
+                (try frontier.modules.link(row), refusal)
             }
             self = .work(
                 links: links, steps: transfer.steps, parentLog: transfer.parentLog,

@@ -33,7 +33,7 @@ struct TransferRecovery {
         let admission = LinkAdmission(rows, frontier, isReplay: true)
         while !admission.isDone {
             try await writer.commit { batch throws(StoreError) in
-                _ = try admission.admit(4 * LinkAdmission.sliceLinks, &batch)
+                try admission.admit(4 * LinkAdmission.sliceLinks, &batch)
                 batch.delete(.meta, LostNodes.key)
             }
         }
@@ -70,7 +70,7 @@ struct TransferRecovery {
         var orphans: [FrontierRow] = []
         for (row, refusal) in transfer.links {
             // This fails only for a step that is no longer registered.
-            if let link = try? frontier.link(row) {
+            if let link = try? frontier.modules.link(row) {
                 found.append((link, refusal))
             } else if refusal == nil {
                 orphans.append(row)

@@ -9,12 +9,16 @@ final class SuspensionMeter: Sendable {
         var rejected = 0
     }
 
+    /// Gets each change in the number of inputs that can be decided.
+    let onChange: CallbackSlot<@Sendable (Int) -> Void> = CallbackSlot()
     private let state = Mutex(State())
 
     var waiting: Int { state.withLock { $0.waiting } }
     var rejected: Int { state.withLock { $0.rejected } }
 
-    func began(_ inputs: [HeldInput]) {
+    /// - Parameter undecidable: How many of them are for a step that the run no longer has.
+    func began(_ inputs: [HeldInput], undecidable: Int = 0) {
+        onChange.callback?(inputs.count - undecidable)
         state.withLock { state in
             state.waiting += inputs.count
             state.next = (inputs.map(\.until) + [state.next]).compactMap(\.self).min()
@@ -29,6 +33,7 @@ final class SuspensionMeter: Sendable {
             if case .due = choice { state.next = release.next }
             if countsRejected { state.rejected += release.rejected }
         }
+        onChange.callback?(-release.ended)
     }
 
     func isDue(at now: WallClockInstant) -> Bool {

@@ -11,8 +11,8 @@ struct DeferredRequeue: Sendable {
 
     /// Complexity: O(the hosts with URLs deferred for `reason` in the domain's shard, or else in the run).
     func run(_ check: DeferralCheck) async throws(StoreError) {
-        // An empty commit, so that the scan sees the URLs that the lane has already skipped.
-        try await requeue([])
+        // The scan must see the URLs that the lane has already skipped.
+        try await durable.waitForChanges(of: lane)
         var next = try await allowedRows(after: nil, check)
         while let last = next.last {
             if !next.allowed.isEmpty { try await requeue(next.allowed) }
@@ -40,8 +40,10 @@ struct DeferredRequeue: Sendable {
     }
 
     private func requeue(_ rows: [DeferredURLs.Row]) async throws(StoreError) {
-        try await durable.requeue(on: lane) { frontier, batch throws(StoreError) in
-            try DeferredURLs(frontier: frontier, reason: reason).requeue(rows, &batch)
+        try await durable.commit(to: lane) { frontier, batch, transaction throws(StoreError) in
+            for (key, row) in try DeferredURLs(frontier: frontier, reason: reason).requeue(rows, &batch) {
+                transaction.queued(row, at: key, frontier.modules)
+            }
         }
     }
 }

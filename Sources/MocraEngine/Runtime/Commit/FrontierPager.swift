@@ -10,7 +10,8 @@ struct FrontierPager {
     private let durable: DurableRun
     private let lane: Int
     private let layout: KeyLayout
-    private let coordinator: RunCoordinator
+    /// Takes `setAsideRows` out of the run's outstanding work.
+    private let setAsideWork: WorkGauge
     private let errorWatch: ErrorWatch
     private let politeness: RunPoliteness
     private let ownership: RequestOwnership
@@ -22,14 +23,14 @@ struct FrontierPager {
     private var isQuerying = false
     /// Hosts whose hold is not written yet. URLs that were committed before it must stay on disk.
     private var holding: Set<UInt64> = []
-    /// By host, the key sequences of suspended modules' rows, which no longer count as outstanding.
+    /// By host, the key sequences of suspended modules' rows.
     private var setAsideRows: [UInt64: Set<UInt64>] = [:]
 
     init(_ durable: DurableRun, lane: Int, _ context: RunContext) {
         self.durable = durable
         self.lane = lane
         layout = durable.frontier.layout
-        coordinator = context.coordinator
+        setAsideWork = WorkGauge(context.coordinator)
         errorWatch = context.errorWatch
         politeness = context.politeness
         ownership = context.urlRules.ownership
@@ -151,6 +152,7 @@ struct FrontierPager {
         guard let place = pending.place else { return }
         setAsideRows[place.key.host, default: []].insert(place.key.sequence)
         read(windows.settled(place.key), &frontier)
+        setAsideWork.change(by: -1)
     }
 
     /// Frees the window capacity of URLs that wait for their module's rate limit, so that others can be
@@ -179,9 +181,7 @@ struct FrontierPager {
             for (host, _) in refused {
                 holding.insert(host)
                 // The hold subtracts all of the host's rows, and its release adds them all again.
-                if let rows = setAsideRows.removeValue(forKey: host) {
-                    coordinator.addOutstanding(rows.count)
-                }
+                setAsideWork.change(by: setAsideRows.removeValue(forKey: host)?.count ?? 0)
             }
             HostChanges(durable: durable, lane: lane).hold(refused, under: holds)
         }
@@ -199,7 +199,6 @@ struct FrontierPager {
             read(windows.settled(row.key), &frontier)
         } else if errorWatch.isHeld(row.module) {
             setAside(row.candidate.payload, &frontier)
-            coordinator.removeOutstanding(1)
         } else {
             restore(row, &frontier)
         }

@@ -42,7 +42,7 @@ struct HostChanges: Sendable {
     /// Expands small hosts, before the lane's next read.
     func expand(_ hosts: [UInt64]) {
         guard !hosts.isEmpty else { return }
-        durable.submit(to: lane) { frontier, batch throws(StoreError) in
+        durable.partitions.write(to: lane) { frontier, batch throws(StoreError) in
             for host in hosts { try frontier.smallHosts.expand(host, &batch) }
             frontier.count(RunCounters(), &batch)
             try frontier.seen.trim(&batch)
@@ -50,14 +50,14 @@ struct HostChanges: Sendable {
     }
 
     func putBack(_ hosts: [HostCursorMachine.LeftHost]) {
-        durable.submit(to: lane) { frontier, batch throws(StoreError) in
+        durable.partitions.write(to: lane) { frontier, batch throws(StoreError) in
             for host in hosts { try frontier.index?.putBack(host) }
             frontier.index?.flush(sequence: 0, &batch)
         }
     }
 
     func hold(_ hosts: [(host: UInt64, refusal: HostRefusal)], under rules: HoldRules) {
-        durable.submit(to: lane) { frontier, batch throws(StoreError) in
+        durable.partitions.write(to: lane) { frontier, batch throws(StoreError) in
             for (host, refusal) in hosts {
                 let digest = refusal.isLasting ? rules.digest(refusal.reason) : 0
                 try frontier.index?.hold(host, for: refusal.reason, rules: digest)
@@ -76,23 +76,17 @@ struct HostChanges: Sendable {
     {
         let hosts = domain.map(QueueReport(frontier: durable.frontier).hostKeys) ?? 0...UInt64.max
         let end = HostQueue.Position.held(.budget, rules: .max).key(of: hosts.upperBound) + [0]
-        let next = Box<[UInt8]>()
-        next.value = HostQueue.Position.held(.budget, rules: 0).key(of: hosts.lowerBound)
-        // An empty commit, so that the scan sees the lane's earlier holds.
-        try await durable.requeue(on: lane) { _, _ in [] }
-        while let start = next.value, isWanted() {
-            let released = Box<[UInt64]>()
-            _ = try await durable.admit(to: lane, on: nil) { frontier, batch throws(StoreError) in
+        var next: [UInt8]? = HostQueue.Position.held(.budget, rules: 0).key(of: hosts.lowerBound)
+        // The scan must see the lane's earlier holds.
+        try await durable.waitForChanges(of: lane)
+        while let start = next, isWanted() {
+            next = try await durable.commit(to: lane) {
+                frontier, _, _ throws(StoreError) -> (next: [UInt8]?, released: [UInt64]) in
                 let slice = try Self.heldHosts(from: start, below: end, except: rules.digests, frontier.store)
-                next.value = slice.next
-                released.value = try recheck(slice.hosts, rules, frontier)
-                frontier.index?.flush(sequence: 0, &batch)
-                return FrontierStore.Admission()
-            } afterFirst: {
-                if let hosts = released.value, !hosts.isEmpty {
-                    durable.partitions.send(.released(hosts), to: lane)
-                }
-            }
+                return (slice.next, try recheck(slice.hosts, rules, frontier))
+            } written: { slice in
+                if !slice.released.isEmpty { durable.partitions.send(.released(slice.released), to: lane) }
+            }.value.next
         }
     }
 

@@ -26,7 +26,7 @@ struct HostRecords {
         guard rows.updateValue(row, forKey: name) != row else { return }
         // Writing now would replace the row that is being read. `loaded` merges the two.
         if let index = frontier.hosts.indicesByName[name[...]], frontier.hosts[index].isLoading { return }
-        durable.note(name, row)
+        durable.write(host: name[...]) { [row] in $0.put(.hosts, Array(name.utf8), row.encoded) }
     }
 
     /// Charges a fetched page to its host's budget. Returns the row to commit with the page, or nil if the
@@ -46,7 +46,7 @@ struct HostRecords {
 
     func save(_ rules: RobotsRules, of home: WebURL) {
         let row = StoredSite.row(rules, of: home, for: agent, at: .now())
-        durable.submit(host: home.host) { _, batch in batch.put(.meta, row.key, row.value) }
+        durable.write(host: home.host) { $0.put(.meta, row.key, row.value) }
     }
 
     func loaded(_ site: StoredSite, of name: String, _ frontier: inout LaneFrontier) {

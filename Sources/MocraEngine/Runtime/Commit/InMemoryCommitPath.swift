@@ -10,7 +10,6 @@ final class InMemoryCommitPath: CommitPath {
     private let workflow: WorkflowKeeper
     private let builder: CandidateBuilder
     private let router: StepRouter
-    private var outOfScope = OutOfScopeHosts()
 
     init(_ workflow: WorkflowKeeper, lane: Int, _ context: RunContext) {
         self.context = context
@@ -26,11 +25,11 @@ final class InMemoryCommitPath: CommitPath {
         lane.admission.process.beginSinkWait()
         defer { lane.admission.process.endSinkWait(&lane.frontier.workingSet, at: .now()) }
         do throws(SinkError) {
-            for index in context.sinks.indices where !items.isEmpty {
-                if context.routing.sink(at: index, takes: items),
-                    context.outputHold?.postpone(items, for: context.sinks[index]) != true
+            for index in context.outputs.sinks.indices where !items.isEmpty {
+                if context.outputs.routing.sink(at: index, takes: items),
+                    context.outputs.hold?.postpone(items, for: context.outputs.sinks[index]) != true
                 {
-                    try await context.sinks[index].write(items)
+                    try await context.outputs.sinks[index].write(items)
                 }
             }
         } catch {
@@ -75,20 +74,9 @@ final class InMemoryCommitPath: CommitPath {
         }
     }
 
-    func filter(_ page: Attempt, _ reason: SkipReason, on lane: isolated CrawlLane) {
-        context.coordinator.removeOutstanding(1)
-    }
-
-    func fail(_ page: Attempt, _ kind: ErrorKind, on lane: isolated CrawlLane) {
-        context.coordinator.removeOutstanding(1)
-    }
-
-    func countResponse(_ record: FetchRecord, in counters: inout RunCounters) { counters.count(record) }
-
     // MARK: Requests
 
-    /// This function and `add` never suspend, but Swift 6.3.1 crashes on their protocol witnesses unless they
-    /// are `async`.
+    /// It never suspends, but Swift 6.3.1 crashes on its protocol witness unless it is `async`.
     func enqueue(
         _ requests: [Request], of input: StepInput, _ lineages: RequestLineages, origins: Set<String>,
         isLast: Bool, on lane: isolated CrawlLane
@@ -100,22 +88,14 @@ final class InMemoryCommitPath: CommitPath {
         return true
     }
 
-    func add(
-        _ urls: [WebURL], from source: RequestSource, refetches: Bool, on lane: isolated CrawlLane
-    ) async -> AddedURLs? {
-        nil
-    }
-
     func receive(_ update: FrontierUpdate, on lane: isolated CrawlLane) {
-        guard case .candidates(let candidates) = update else {
+        guard case .candidates(let candidates, let hold) = update else {
             preconditionFailure("an in-memory run received rows from a store")
         }
-        var queued = 0
         for candidate in candidates {
             let notBefore = candidate.payload.request.notBefore?.futureLoopInstant
             switch lane.frontier.discover(candidate, notBefore: notBefore) {
-            case .queued: queued += 1
-            case .duplicate: break
+            case .queued, .duplicate: break
             case .filtered(let reason): count(candidate, filtered: reason, in: &lane.statistics)
             }
         }
@@ -123,32 +103,30 @@ final class InMemoryCommitPath: CommitPath {
         if candidates.contains(where: { suspended.contains($0.payload.moduleIndex) }) {
             lane.supervisor.setAsideSuspended(on: lane)
         }
-        context.coordinator.removeOutstanding(candidates.count - queued)
+        lane.reportQueue()
+        hold.release()
     }
-
-    func makeSeedFeed(_ seeds: StreamedSeeds, of module: CompiledModule) -> SeedFeed {
-        SeedFeed(seeds, of: module, progress: context.coordinator.seedProgress, durable: nil)
-    }
-
-    func report(to progress: inout RunProgress) { progress.outOfScope = outOfScope }
 
     /// Sends candidates to the lanes that own their hosts, as one message per lane.
     private func route(
         _ candidates: [FrontierCandidate<PendingRequest>], on lane: isolated CrawlLane
     ) {
         guard !candidates.isEmpty else { return }
-        context.coordinator.addOutstanding(candidates.count)
         let laneCount = lane.peers.count
-        guard laneCount > 1 else { return lane.send(.frontier(.candidates(candidates)), to: lane) }
+        guard laneCount > 1 else { return lane.send(message(candidates), to: lane) }
         let batches = Dictionary(grouping: candidates) { RunContext.lane(of: $0.url, count: laneCount) }
-        for (owner, batch) in batches { lane.send(.frontier(.candidates(batch)), to: lane.peers[owner]) }
+        for (owner, batch) in batches { lane.send(message(batch), to: lane.peers[owner]) }
+    }
+
+    private func message(_ candidates: [QueueCandidate]) -> LaneMessage {
+        .frontier(.candidates(candidates, RunHold(context.coordinator, count: candidates.count)))
     }
 
     private func count(
         _ candidate: FrontierCandidate<PendingRequest>, filtered reason: SkipReason,
         in statistics: inout LaneStatistics
     ) {
-        if reason == .scope { outOfScope.count(candidate.url.host) }
+        if reason == .scope { statistics.outOfScope.count(candidate.url.host) }
         if reason == .urlTooLong {
             let limit = context.limits.frontier.maxURLLength
             statistics.warn(.urlTooLong(candidate.url, parent: candidate.payload.parent, limit: limit))
@@ -165,29 +143,20 @@ final class InMemoryCommitPath: CommitPath {
             lane.statistics.count(kind)
             lane.supervisor.checkErrorLimits(kind, module: input.moduleIndex, on: lane)
         }
-        context.coordinator.removeOutstanding(1)
     }
 
     private func start(_ routed: RoutedInputs, on lane: isolated CrawlLane) {
         lane.statistics.count(routed)
-        for input in routed.inputs {
-            context.coordinator.addOutstanding(1)
-            lane.start(input)
-        }
-        if !routed.held.isEmpty {
-            if context.waitsForDecisions { context.coordinator.addOutstanding(routed.held.count) }
-            workflow.hold(routed.held)
-        }
+        for input in routed.inputs { lane.start(input) }
+        if !routed.held.isEmpty { workflow.hold(routed.held) }
         guard !routed.parts.isEmpty || !routed.followers.isEmpty else { return }
         let started = workflow.take(routed.parts, routed.followers)
         if started.late > 0 { lane.statistics.counters.skips[.late, default: 0] += started.late }
         for task in started.tasks {
-            context.coordinator.addOutstanding(1)
             do throws(UnreadableInput) {
                 try lane.start(task, at: nil)
             } catch {
                 lane.statistics.count(.generate)
-                context.coordinator.removeOutstanding(1)
             }
         }
     }
@@ -205,28 +174,4 @@ final class InMemoryCommitPath: CommitPath {
         }
         return outcome != .isOver
     }
-
-    // MARK: State that only a later process or a store would need
-
-    func recordRetry(
-        _ id: RequestID, _ record: FetchRecord, afterMs: Int, cause: RetryCause,
-        on lane: isolated CrawlLane
-    ) {}
-    func released(_ page: PendingRequest, _ frontier: inout LaneFrontier) {}
-    func deadLetter(_ pages: [ForbiddenPage]) {}
-    func pageHosts(on lane: isolated CrawlLane) {}
-    func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier) {}
-    func demote(_ entry: RequestEntry<PendingRequest>, _ frontier: inout LaneFrontier) {}
-    func save(_ rules: RobotsRules, of home: WebURL) {}
-    func hold(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane) -> Bool { false }
-    func recheckHolds(of domain: String?, on lane: isolated CrawlLane) {}
-    func requeueDeferred(_ reason: DeferredURLs.Reason, of domain: String?, on lane: isolated CrawlLane) {}
-    func requestsPostponed(_ frontier: inout LaneFrontier) {}
-    func updateHost(_ name: String, _ frontier: inout LaneFrontier, _ change: (inout StoredHost) -> Void) {}
-    func hasStoredURLs(host: String) -> Bool { false }
-    func expedite(host: String, _ frontier: inout LaneFrontier) {}
-    func save(_ cookies: CookieChanges) {}
-    func mark(_ mark: LeaseMark, deaths: Int, on lane: isolated CrawlLane) async -> Int? { nil }
-    func clearMark(_ slot: Int) {}
-    func stop() {}
 }

@@ -12,6 +12,8 @@ final class LinkSieve: Sendable {
         /// The partitions that have not finished the current batch.
         var admitting: Int = 0
         var heldPages: [CheckedContinuation<Void, Never>] = []
+        /// Set while links wait.
+        var hold: RunHold?
         /// The budget that a node's runs share for their seen sets, and its size in bytes.
         var shared: (share: MemoryBudget.Share, bytes: Int)?
     }
@@ -69,7 +71,7 @@ final class LinkSieve: Sendable {
     private func update(_ change: @Sendable (inout State) -> Void) {
         let queued = coordinator.load.outstanding
         var released: [CheckedContinuation<Void, Never>] = []
-        let (batch, hasEmptied) = state.withLock { state -> ([WaitingLinks.Stored]?, Bool) in
+        let (batch, ended) = state.withLock { state -> ([WaitingLinks.Stored]?, RunHold?) in
             let wasEmpty = state.machine.isEmpty
             change(&state)
             if let total = state.shared?.bytes,
@@ -83,18 +85,18 @@ final class LinkSieve: Sendable {
                 if !state.machine.holdsPages { swap(&released, &state.heldPages) }
             }
             if wasEmpty, !state.machine.isEmpty {
-                coordinator.addOutstanding(1)
+                state.hold = RunHold(coordinator)
                 coordinator.began()
             }
             guard state.machine.beginsBatch(queued: queued, at: .now()) else {
-                return (nil, !wasEmpty && state.machine.isEmpty)
+                return (nil, state.machine.isEmpty ? state.hold.take() : nil)
             }
             state.admitting = partitions.all.count
-            return (exchange(&state.rows, with: []), false)
+            return (exchange(&state.rows, with: []), nil)
         }
         for page in released { page.resume() }
-        if hasEmptied {
-            coordinator.removeOutstanding(1)
+        if let ended {
+            ended.release()
             coordinator.ended()
         }
         guard let batch else { return }
@@ -110,13 +112,11 @@ final class LinkSieve: Sendable {
         let count = min(max(LinkAdmission.sliceLinks, due - admitted), 32 * LinkAdmission.sliceLinks)
         let slices = (count + LinkAdmission.sliceLinks - 1) / LinkAdmission.sliceLinks
         for slice in 1...slices {
-            let queued = Box<Int>()
             submit(to: index) { frontier, batch throws(StoreError) in
                 let admission = progress.value ?? LinkAdmission(rows, frontier)
                 progress.value = admission
-                if !admission.isDone { queued.value = try admission.admit(LinkAdmission.sliceLinks, &batch) }
+                if !admission.isDone { try admission.admit(LinkAdmission.sliceLinks, &batch) }
             } then: { [self] in
-                coordinator.addOutstanding(queued.value ?? 0)
                 guard slice == slices else { return }
                 if progress.value?.isDone == true { return finish(rows, on: index) }
                 admitSlice(
@@ -144,8 +144,6 @@ final class LinkSieve: Sendable {
         to index: Int, _ change: @escaping StorePartitions.Change<Void>, then: @escaping @Sendable () -> Void
     ) {
         guard !coordinator.hasEnded else { return }
-        partitions.submit(to: index, change) { [coordinator] error in
-            if let error { coordinator.end(.failed(.store(error))) } else { then() }
-        }
+        partitions.write(to: index, change) { _ in then() }
     }
 }

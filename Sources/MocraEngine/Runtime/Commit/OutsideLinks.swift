@@ -18,8 +18,7 @@ final class OutsideLinks {
     private let takesAccepted: Bool
 
     /// Nil if none of the page's links may wait.
-    init?(_ attempt: Attempt, _ durable: DurableRun, on lane: isolated CrawlLane) {
-        let context = lane.context
+    init?(_ attempt: Attempt, _ durable: DurableRun, _ context: RunContext, _ window: inout LaneFrontier) {
         let frontier = durable.frontier
         let intake = durable.sieve.intake
         guard intake != .nothing, frontier.seen.layout == .indexed, frontier.absent.isEmpty,
@@ -30,10 +29,10 @@ final class OutsideLinks {
         page = RequestSource(attempt.entry)
         url = attempt.page.request.url
         host = frontier.layout.hostKey(of: attempt.page.request.url)
-        let domain = lane.frontier.workingSet.domain(of: attempt.entry.host)
-        let address = lane.frontier.hosts[attempt.entry.host].address.value
+        let domain = window.workingSet.domain(of: attempt.entry.host)
+        let address = window.hosts[attempt.entry.host].address.value
         source = WaitingLinks.Source(voter: address?.networkHash ?? domain, domain: domain)
-        rules = lane.frontier.admission
+        rules = window.admission
         self.frontier = frontier
         shards = frontier.outbox.remote?.map
         priority = context.modules[attempt.module].priority

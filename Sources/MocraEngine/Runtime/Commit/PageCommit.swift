@@ -1,13 +1,13 @@
 import MocraFastPath
 
-/// Takes part in one page's commit, for a stage that keeps its own account of a group of pages.
+/// Takes part in one page's commit, for a stage that keeps its own account of a group of pages. The run then
+/// keeps no row that would outlive the group, such as for a later retry.
 ///
 /// Isolation: the page's store thread.
 protocol CommitParticipant: AnyObject, Sendable {
-    /// Called first, and may change the commit's links. Returns records for the sinks, which follow the
-    /// page's items and do not count as items.
-    func join(_ commit: PageCommit, _ frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError)
-        -> ItemBatch?
+    /// Called first. `effects` has the page's links, which it may change.
+    func join(_ page: QueueCandidate, _ batch: inout StoreBatch, _ effects: inout CommitEffects)
+        throws(StoreError)
 
     /// - Parameter lastSequence: The commit's last outbox row, or 0.
     func commitWasWritten(lastSequence: UInt64)
@@ -18,25 +18,22 @@ protocol CommitParticipant: AnyObject, Sendable {
 /// Guard of `@unchecked Sendable`: the lane fills it before it submits it. The store thread sets the results
 /// before it reports the end, and the lane reads them afterwards.
 final class PageCommit: @unchecked Sendable {
-    /// Rows that a stage adds, on the store thread. It may also replace the items of a page that is done.
-    typealias Change = @Sendable (FrontierStore, inout StoreBatch, inout ItemBatch) throws(StoreError) -> Void
-
     let candidate: FrontierStore.Candidate
     let settlement: FrontierStore.Settlement
     /// Nil if the page ended without a fetch.
     let record: FetchRecord?
     var tries: RequestTries
-    var items: ItemBatch = ItemBatch()
-    var changes: [Change] = []
+    /// A page that was skipped or has failed has no items and no links, whatever `changes` add.
+    var effects: CommitEffects = CommitEffects()
+    var changes: [FeatureChange<Void>] = []
+    /// Set if the skipped page is kept until this reason is gone.
+    var deferral: DeferredURLs.Reason?
     var participant: (any CommitParticipant)?
-    var found: [FrontierStore.Found] = []
     var plain: FrontierStore.FoundLinks?
     /// The plain links that the URL patterns rule out.
     var excluded: FrontierStore.FoundLinks?
     var outside: [WaitingLinks.Draft] = []
     var votes: [Vote] = []
-    /// The duplicates that the lane has dropped.
-    var known: Int = 0
     /// A second fingerprint of the page. The commit marks it as done, unless the seen set already has it.
     var alias: URLFingerprint?
     /// Whether the page is stored for a later retry of failed URLs.
@@ -51,12 +48,14 @@ final class PageCommit: @unchecked Sendable {
 
     /// The result of admitting the page's links on its own partition.
     var admission: FrontierStore.Admission = FrontierStore.Admission()
+    /// Keeps the run open until the lane has started what the page has led to.
+    var hold: RunHold?
     /// The rows of `routed.tasks`, in order.
     private(set) var taskPlaces: [StoredStepInput.Position] = []
     /// The items that were stored, with their outbox row.
-    private(set) var emitted: (sequence: UInt64, items: ItemBatch)?
-    /// The participant's records that were stored, with their outbox row.
-    private(set) var records: (sequence: UInt64, items: ItemBatch)?
+    private(set) var emitted: NumberedItems?
+    /// The records that were stored, with their outbox row.
+    private(set) var records: NumberedItems?
 
     init(
         _ entry: RequestEntry<PendingRequest>, _ settlement: FrontierStore.Settlement, _ record: FetchRecord?
@@ -66,9 +65,9 @@ final class PageCommit: @unchecked Sendable {
     }
 
     func apply(to frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError) {
-        let own = try participant?.join(self, frontier, &batch)
         let log = try settle(in: frontier, &batch)
-        admission = try frontier.admit(found, plain: plain, known: known, parentLog: log, &batch)
+        admission = try frontier.admit(
+            effects.found, plain: plain, known: effects.known, parentLog: log, &batch)
         if let excluded { _ = try frontier.admit([], plain: excluded, parentLog: log, &batch) }
         admission.waiting = outside.compactMap {
             frontier.outbox.send($0, parentLog: log, &frontier.counts, &batch)
@@ -77,16 +76,15 @@ final class PageCommit: @unchecked Sendable {
         taskPlaces = routed.tasks.map { frontier.putTask($0, parentLog: log, &batch) }
         let steps = StepInputs(parts: routed.parts, followers: routed.followers, held: routed.held)
         try frontier.accept(steps, parentLog: log, &batch, &admission)
-        if !items.isEmpty { emitted = (frontier.putItems(items, &batch), items) }
-        if let own { records = (frontier.putRecords(own, &batch), own) }
+        if !effects.items.isEmpty { emitted = (frontier.putItems(effects.items, &batch), effects.items) }
+        if let own = effects.records { records = (frontier.putRecords(own, &batch), own) }
         frontier.count(delta, &batch)
     }
 
     /// As `apply`, for a page that led to nothing.
     func applyEnd(to frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError) {
-        let own = try participant?.join(self, frontier, &batch)
         _ = try settle(in: frontier, &batch)
-        if let own { records = (frontier.putRecords(own, &batch), own) }
+        if let own = effects.records { records = (frontier.putRecords(own, &batch), own) }
         frontier.count(delta, &batch)
     }
 
@@ -94,6 +92,11 @@ final class PageCommit: @unchecked Sendable {
     private func settle(in frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError) -> UInt64 {
         guard let place = candidate.payload.place else {
             preconditionFailure("a request without a place in the store was settled")
+        }
+        if let participant {
+            (alias, isRetryable, deferral) = (nil, false, nil)
+            try participant.join(candidate, &batch, &effects)
+            effects.writeMessages(frontier, &batch)
         }
         let end: LogRow.End
         switch settlement {
@@ -119,7 +122,12 @@ final class PageCommit: @unchecked Sendable {
         try chargeBudgets(in: frontier, &batch)
         if end != .filtered, tries.starts > 0 { frontier.counts.fetched += 1 }
         if settlement == .done, let record, record.status > 0 { frontier.count(page: record) }
-        for change in changes { try change(frontier, &batch, &items) }
+        for change in changes { try change(&batch, &effects) }
+        effects.writeMessages(frontier, &batch)
+        if let deferral {
+            try frontier.countDeferred(1, like: candidate.url)
+            DeferredURLs(frontier: frontier, reason: deferral).add(candidate, at: place.key, &batch)
+        }
         return log
     }
 

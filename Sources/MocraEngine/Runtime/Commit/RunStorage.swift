@@ -4,10 +4,12 @@ enum RunStorage: Sendable {
     /// The board is nil for a store that is not a directory.
     case persistent(DurableRun, LeaseBoard?)
 
-    func makeCommitPath(lane: Int, _ context: RunContext) -> any CommitPath {
+    func open(lane: Int, _ context: RunContext) -> (path: any CommitPath, store: LaneStore?) {
         switch self {
-        case .inMemory(let workflow): InMemoryCommitPath(workflow, lane: lane, context)
-        case .persistent(let durable, let board): PersistentCommitPath(durable, board, lane: lane, context)
+        case .inMemory(let workflow): return (InMemoryCommitPath(workflow, lane: lane, context), nil)
+        case .persistent(let durable, let board):
+            let store = LaneStore(durable, board, lane: lane, context)
+            return (PersistentCommitPath(store, context), store)
         }
     }
 
@@ -28,6 +30,6 @@ enum RunStorage: Sendable {
     /// Writes a row of the `meta` table, ahead of the later commits of `host`. An in-memory run needs none.
     func putMeta(_ key: [UInt8], _ value: [UInt8], host: Substring) {
         guard case .persistent(let durable, _) = self else { return }
-        durable.submit(host: host) { _, batch in batch.put(.meta, key, value) }
+        durable.write(host: host) { $0.put(.meta, key, value) }
     }
 }

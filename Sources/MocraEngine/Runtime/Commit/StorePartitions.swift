@@ -15,13 +15,13 @@ final class StorePartitions: Sendable {
     typealias Admission = FrontierStore.Admission
     typealias Change<Value> = @Sendable (FrontierStore, inout StoreBatch) throws(StoreError) -> Value
 
-    /// One change and the transfers that follow from it.
+    /// One change's admission and the transfers that follow from it.
     private final class Chain: Sendable {
         private let state: Mutex<(pending: Int, result: Result<Admission, StoreError>)>
         let completion: @Sendable (Result<Admission, StoreError>) -> Void
 
-        init(pending: Int, _ completion: @escaping @Sendable (Result<Admission, StoreError>) -> Void) {
-            state = Mutex((pending, .success(Admission())))
+        init(_ completion: @escaping @Sendable (Result<Admission, StoreError>) -> Void) {
+            state = Mutex((1, .success(Admission())))
             self.completion = completion
         }
 
@@ -49,6 +49,8 @@ final class StorePartitions: Sendable {
     let all: [StorePartition]
     /// The lanes' mailboxes, by partition.
     let lanes: Mutex<[@Sendable (StoreDelivery) -> Void]> = Mutex([])
+    /// Follows the ledger's queued URLs, without those of held hosts.
+    let queuedURLs: WorkGauge
     private let coordinator: RunCoordinator
     /// The error of a change that failed partway. Its counts are not rolled back, so no later write is
     /// allowed.
@@ -59,6 +61,7 @@ final class StorePartitions: Sendable {
 
     init(_ all: [StorePartition], coordinator: RunCoordinator) {
         (self.all, self.coordinator) = (all, coordinator)
+        queuedURLs = WorkGauge(coordinator)
     }
 
     func owner(ofHost name: Substring) -> Int { KeyLayout.lane(ofHost: name, count: all.count) }
@@ -86,47 +89,66 @@ final class StorePartitions: Sendable {
         whenOpen { partition.writer.perform { query(partition.frontier) } }
     }
 
-    /// Commits a change. `then` gets the error that kept it from the disk, or nil.
-    func submit(to index: Int, _ change: @escaping Change<Void>, then: @escaping StoreWriter.Then) {
+    /// Commits a change. `then` gets its result, or the error that kept it from the disk.
+    ///
+    /// The URLs that it queues are outstanding before `then`, and those that it ends until after `then`.
+    func submit<Value: Sendable>(
+        to index: Int, _ change: @escaping Change<Value>,
+        then: @escaping @Sendable (Result<Value, StoreError>) -> Void
+    ) {
         let frontier = all[index].frontier
-        // The URLs of held hosts are not outstanding. The count must not pass zero on its way.
-        let effects = Box<(newlyHeld: Int, stored: StoredURLs)>()
+        let applied = Box<(value: Value, growth: Int, stored: StoredURLs)>()
         whenOpen { [self] in
             all[index].writer.submit { batch throws(StoreError) in
-                let before = frontier.index?.totals.held ?? 0
-                try self.apply(change, frontier, &batch)
+                let before = frontier.fetchableCount
+                let value = try self.apply(change, frontier, &batch)
                 let stored = exchange(&frontier.unannounced, with: StoredURLs())
-                effects.value = ((frontier.index?.totals.held ?? 0) - before, stored)
+                applied.value = (value, frontier.fetchableCount - before, stored)
             } then: { [self] error in
-                guard error == nil, let (held, stored) = effects.value else { return then(error) }
+                if let error { return then(.failure(error)) }
+                guard let (value, growth, stored) = applied.value.take() else {
+                    preconditionFailure("a change was written without being applied")
+                }
+                queuedURLs.change(by: max(0, growth))
                 if !stored.isEmpty { send(.stored(stored), to: index) }
                 frontier.outbox.batchWasWritten()
-                if held < 0 { coordinator.addOutstanding(-held) }
-                then(nil)
-                coordinator.removeOutstanding(held)
+                then(.success(value))
+                queuedURLs.change(by: min(0, growth))
             }
         }
     }
 
-    /// Commits a change, and then its transfers on their receivers.
-    ///
-    /// - Parameters:
-    ///   - written: Called on each partition's thread with what that partition has written.
-    ///   - completion: Called once, with the sum of what was new, refused and started.
-    func admit(
-        to index: Int, _ change: @escaping Change<Admission>,
-        written: @escaping @Sendable (Admission) -> Void,
-        completion: @escaping @Sendable (Result<Admission, StoreError>) -> Void
+    /// As `submit`, where an error ends the run.
+    func write<Value: Sendable>(
+        to index: Int, _ change: @escaping Change<Value>, then: @escaping @Sendable (Value) -> Void = { _ in }
     ) {
-        admit(to: index, change, written, Chain(pending: 1, completion))
+        submit(to: index, change) { [coordinator] result in
+            switch result {
+            case .success(let value): then(value)
+            case .failure(let error): coordinator.end(.failed(.store(error)))
+            }
+        }
     }
 
-    /// Commits transfers on their receivers. The callbacks are those of `admit`.
+    /// As `submit`, and waits for the result.
+    func commit<Value: Sendable>(to index: Int, _ change: @escaping Change<Value>) async throws(StoreError)
+        -> Value
+    {
+        let end = CommitEnd<Value>()
+        submit(to: index, change, then: end.tell)
+        return try await end.wait(on: nil)
+    }
+
+    /// Commits the transfers of a written admission on their receivers, and then theirs.
+    ///
+    /// - Parameters:
+    ///   - written: Called on each receiver's thread with what that partition has written.
+    ///   - completion: Called once, with the sum of what was new, refused and started.
     func carry(
-        _ transfers: [Transfer], written: @escaping @Sendable (Admission) -> Void,
+        after admission: Admission, written: @escaping @Sendable (Admission) -> Void,
         completion: @escaping @Sendable (Result<Admission, StoreError>) -> Void
     ) {
-        carry(transfers, written, Chain(pending: transfers.count, completion))
+        carry(after: admission, written, Chain(completion))
     }
 
     /// The run's counters as last committed.
@@ -145,32 +167,20 @@ final class StorePartitions: Sendable {
         return total
     }
 
-    private func admit(
-        to index: Int, _ change: @escaping Change<Admission>,
-        _ written: @escaping @Sendable (Admission) -> Void, _ chain: Chain
-    ) {
-        let result = Box<Admission>()
-        submit(to: index) { frontier, batch throws(StoreError) in
-            result.value = try change(frontier, &batch)
-        } then: { [self] error in
-            if let error { return chain.add(.failure(error)) }
-            let admission = result.value ?? Admission()
-            written(admission)
-            chain.add(.success(admission))
-            carry(admission.transfers, written, chain)
-        }
-    }
-
     private func carry(
-        _ transfers: [Transfer], _ written: @escaping @Sendable (Admission) -> Void, _ chain: Chain
+        after admission: Admission, _ written: @escaping @Sendable (Admission) -> Void, _ chain: Chain
     ) {
-        for transfer in transfers {
-            let receive: Change<Admission> = { frontier, batch throws(StoreError) in
-                let admission = try frontier.receive(transfer, &batch)
+        chain.add(.success(admission))
+        for transfer in admission.transfers {
+            submit(to: transfer.receiver) { frontier, batch throws(StoreError) -> Admission in
+                let received = try frontier.receive(transfer, &batch)
                 frontier.count(RunCounters(), &batch)
-                return admission
+                return received
+            } then: { [self] result in
+                guard case .success(let received) = result else { return chain.add(result) }
+                written(received)
+                carry(after: received, written, chain)
             }
-            admit(to: transfer.receiver, receive, written, chain)
         }
     }
 
@@ -180,21 +190,26 @@ final class StorePartitions: Sendable {
         }
     }
 
-    private func apply(_ change: Change<Void>, _ frontier: FrontierStore, _ batch: inout StoreBatch)
-        throws(StoreError)
+    private func apply<Value>(_ change: Change<Value>, _ frontier: FrontierStore, _ batch: inout StoreBatch)
+        throws(StoreError) -> Value
     {
         if let fault = fault.withLock({ $0 }) { throw fault }
         do throws(StoreError) {
-            try change(frontier, &batch)
+            let value = try change(frontier, &batch)
             let ledger = frontier.counts.ledger
             guard ledger.isBalanced else {
                 // None of the change is written, so the state on disk stays consistent.
                 coordinator.end(.failed(.ledger(ledger)))
                 throw .closed(path: frontier.store.path)
             }
+            return value
         } catch {
             fault.withLock { $0 = $0 ?? error }
             throw error
         }
     }
+}
+
+extension FrontierStore {
+    fileprivate var fetchableCount: Int { counts.ledger.queued - (index?.totals.held ?? 0) }
 }

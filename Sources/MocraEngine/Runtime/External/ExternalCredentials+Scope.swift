@@ -2,22 +2,22 @@ import MocraFastPath
 
 extension ExternalCredentials {
     /// Whether a default header goes to a page outside the seeds' origins.
-    func allows(_ field: HeaderField, for page: PendingRequest, _ coordinator: RunCoordinator) -> Bool {
+    func allows(_ field: HeaderField, for page: PendingRequest, _ seeds: RunSeeds) -> Bool {
         let url = page.request.url
         guard fields.contains(field), domains.contains(where: { Self.isWithin(url, $0) }) else {
             return false
         }
         if url.isSecure { return true }
         return page.parent?.isSecure != true && !page.redirectChain.contains(where: \.isSecure)
-            && coordinator.startsOnlyOverHTTP(module: page.moduleIndex)
+            && seeds.startsOnlyOverHTTP(module: page.moduleIndex)
     }
 
     /// Adds a warning for each credential that a page does not get.
-    func reportWithheld(from page: PendingRequest, _ coordinator: RunCoordinator, to gaps: inout PageGaps) {
+    func reportWithheld(from page: PendingRequest, _ seeds: RunSeeds, to gaps: inout PageGaps) {
         let request = page.request
-        guard !fields.isEmpty, !coordinator.isStartOrigin(request.url.origin, module: page.moduleIndex)
+        guard !fields.isEmpty, !seeds.isStartOrigin(request.url.origin, module: page.moduleIndex)
         else { return }
-        for field in fields where !allows(field, for: page, coordinator) {
+        for field in fields where !allows(field, for: page, seeds) {
             if request.headers.contains(where: { $0.name.lowercased() == field.name.lowercased() }) {
                 continue
             }

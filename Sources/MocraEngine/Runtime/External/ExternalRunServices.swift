@@ -39,9 +39,11 @@ final class ExternalRunServices: ExternalServices {
         guard !lane.frontier.hosts.rules.order(for: page.request.url.host).isDropped else {
             throw Subrequest.refusal("the host is blocked")
         }
-        if let changes = context.sessions.storeGivenCookies(of: page, step) { lane.commitPath.save(changes) }
+        if let changes = context.sessions.storeGivenCookies(of: page, step) {
+            lane.store?.durable.save(changes)
+        }
         var gaps = PageGaps()
-        step.credentials.reportWithheld(from: page, context.coordinator, to: &gaps)
+        step.credentials.reportWithheld(from: page, context.seeds, to: &gaps)
         lane.statistics.count(gaps)
         var request = lane.requestBuilder.request(for: page, isPaced: true, isPage: false)
         request.mediaBytesMax = nil
@@ -53,7 +55,7 @@ final class ExternalRunServices: ExternalServices {
             Download(answer), pending: page, depth: 0, fetchMs: 0, fetchedAt: .now(),
             robotsPolicy: context.politeness.pageRobots[module])
         if let changes = context.sessions.takeCookies(response, module: module) {
-            lane.commitPath.save(changes)
+            lane.store?.durable.save(changes)
         }
         return answer
     }

@@ -60,7 +60,7 @@ extension CrawlLane {
             run: context.run, module: context.modules[module].name,
             node: context.modules[module].nodes[entry.payload.nodeIndex].key,
             depth: entry.depth, parent: entry.payload.parent, redirectChain: entry.payload.redirectChain,
-            at: moment, fetchMs: fetchMs, moduleCache: context.cache,
+            at: moment, fetchMs: fetchMs, moduleCache: context.plan.cache,
             fieldWatch: entry.moduleRetries == 0 ? context.telemetry.fieldWatch : nil,
             selectorWatch: context.telemetry.selectorWatch, isInScope: isInScope(id), isCrawling: true,
             account: context.account)
@@ -86,7 +86,8 @@ extension CrawlLane {
             firstByteMs: timing.firstByteUs / 1_000, running: workers.busyCount, at: now)
     }
 
-    func countResponse(_ record: FetchRecord) { commitPath.countResponse(record, in: &statistics.counters) }
+    /// Counts a page's final response. A store does that with the page's commit.
+    func countResponse(_ record: FetchRecord) { if store == nil { statistics.counters.count(record) } }
 
     /// Adds a failure to the run's notices.
     func alert(_ url: WebURL, _ kind: ErrorKind?, _ message: String) {
@@ -100,14 +101,14 @@ extension CrawlLane {
             let module = context.modules[page.candidate.payload.moduleIndex].name
             statistics.meter.count(.deadLetter(module: module, .http4xx))
         }
-        commitPath.deadLetter(pages)
+        store?.pages.deadLetter(pages)
     }
 
     /// Pauses the URL's host for all runs, and across a restart.
     func hold(_ url: WebURL, forMs ms: Int, from now: LoopInstant, for reason: Bottleneck = .retryAfter) {
         frontier.block(hostOf: url, until: now.advanced(byMs: ms), for: reason)
         context.politeness.sharedHosts?.hosts.block(String(url.host), until: now.advanced(byMs: ms))
-        commitPath.updateHost(String(url.host), &frontier) { host in
+        store?.queue.hosts.update(String(url.host), &frontier) { host in
             let until = WallClockInstant.now().milliseconds + Int64(ms)
             host.blockedUntil = max(
                 host.blockedUntil ?? .init(milliseconds: until), .init(milliseconds: until))

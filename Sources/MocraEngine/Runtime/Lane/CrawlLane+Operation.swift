@@ -10,7 +10,6 @@ extension CrawlLane {
         progress.trouble = frontier.nextTrouble ?? progress.trouble
         progress.outage = reachability.outage
         progress.bottlenecks = bottlenecks.samples
-        commitPath.report(to: &progress)
         return progress
     }
 
@@ -38,7 +37,7 @@ extension CrawlLane {
     private func look(at index: Int) -> HostSnapshot {
         let now = LoopInstant.now()
         var look = frontier.hosts.look(at: index, now)
-        look.hasMore = commitPath.hasStoredURLs(host: look.host)
+        look.hasMore = store?.queue.pager.hasStoredURLs(host: look.host) ?? false
         let fetches = statistics.hostTimings[index]
         look.fetches = fetches.count
         look.meanMs = fetches.meanMs
@@ -63,11 +62,33 @@ extension CrawlLane {
             .filter { $0.refusal == nil }
     }
 
-    /// As `CommitPath.add`.
-    func add(
-        _ urls: [WebURL], module: Int, node: Int, refetches: Bool
-    ) async throws(StoreError) -> AddedURLs? {
-        try await commitPath.add(
-            urls, from: RequestSource(module: module, node: node), refetches: refetches, on: self)
+    /// Queues an operator's URLs as seeds. Nil for an in-memory run.
+    ///
+    /// - Parameter refetches: Whether URLs that are already done are fetched again.
+    func add(_ urls: [WebURL], module: Int, node: Int, refetches: Bool) async throws(StoreError) -> AddedURLs?
+    {
+        guard let durable = context.durable else { return nil }
+        // A refetch bypasses the duplicate filter as an unfiltered request, and then gets its identity back.
+        let requests = urls.map { url in
+            var request = Request(url)
+            request.dontFilter = refetches
+            return request
+        }
+        let builder = CandidateBuilder(context, filtersOnlyLane: nil)
+        var listed = ListedURLs()
+        let candidates = builder.candidates(
+            requests, from: RequestSource(module: module, node: node), nil, seen: &listed)
+        let found = candidates.found.map { candidate in
+            var pending = candidate.payload
+            pending.request.dontFilter = false
+            return refetches ? builder.candidate(pending, depth: 0) : candidate
+        }
+        let admission = try await durable.requeues.add(
+            frontier.admission.withRefusals(found), known: candidates.known, isAgain: refetches)
+        var added = AddedURLs()
+        added.queued = admission.newCount
+        added.refused = admission.refusedStarts.map { ($0.candidate.url.href, $0.reason) }
+        added.known = urls.count - added.queued - added.refused.count
+        return added
     }
 }

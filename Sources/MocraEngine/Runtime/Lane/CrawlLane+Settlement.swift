@@ -41,8 +41,7 @@ extension CrawlLane {
         switch verdict {
         case .commit:
             frontier.finish(id)
-            commitPath.released(attempt.page, &frontier)
-            context.coordinator.removeOutstanding(1)
+            released(attempt)
         case .retry(let waitMs, let cause, let blocksHost):
             let now = LoopInstant.now()
             if blocksHost { hold(attempt.url, forMs: waitMs, from: now, for: .backoff) }
@@ -63,18 +62,25 @@ extension CrawlLane {
             {
                 statistics.note(seed: attempt.url, skipped: reason)
             }
-            commitPath.filter(attempt, reason, on: self)
+            store?.pages.filter(attempt, reason, lacksRobots: lacksRobots(id), &frontier, &statistics)
             frontier.refuse(id, reason)
-            commitPath.released(attempt.page, &frontier)
+            released(attempt)
         case .deadLetter(let kind, let message):
             recordFailure(attempt, kind, message)
             frontier.bury(id)
-            commitPath.released(attempt.page, &frontier)
+            released(attempt)
         case .failRun(let error):
             settle(attempt, .putBack())
             context.coordinator.end(.failed(error))
             stopRun()
         }
+    }
+
+    /// A finished, skipped or failed page has left the frontier.
+    private func released(_ attempt: Attempt) {
+        store?.queue.pager.settled(attempt.page, &frontier)
+        reportQueue()
+        attempt.hold?.release()
     }
 
     /// Reports a page's final failure, and counts it towards the error limits.
@@ -113,7 +119,7 @@ extension CrawlLane {
         let (module, error) = (context.modules[attempt.module].name, attempt.record.error)
         if cause != .machine { statistics.counters.retries += 1 }
         if let error { statistics.trouble = "\(attempt.url.host): \(error.rawValue)" }
-        commitPath.recordRetry(attempt.id, attempt.record, afterMs: afterMs, cause: cause, on: self)
+        store?.pages.retry(attempt, afterMs: afterMs, cause: cause, &frontier, &statistics)
         statistics.meter.count(.retry(module: module, cause == .module ? .parse : .fetch, error))
     }
 
@@ -124,6 +130,8 @@ extension CrawlLane {
             isInStep ? "module \"\(page.module)\", step \"\(page.node)\": \(message)" : message
         statistics.count(attempt.gaps)
         countFailure(attempt, kind, attempt.record.message, isNoted: isInStep || attempt.page.isStart)
-        commitPath.fail(attempt, kind, on: self)
+        guard let store else { return }
+        store.pages.fail(attempt, kind, &frontier, &statistics)
+        statistics.meter.count(.deadLetter(module: page.module, kind))
     }
 }

@@ -34,6 +34,10 @@ import MocraFastPath
     let index: Int
     let context: RunContext
     let commitPath: any CommitPath
+    /// Nil for an in-memory run.
+    let store: LaneStore?
+    /// Follows the frontier's URLs. Nil if a store has the ledger.
+    private let queuedURLs: WorkGauge?
     let policy: CommitPolicy
     let requestBuilder: FetchRequestBuilder
     let pipeline: Pipeline
@@ -51,6 +55,7 @@ import MocraFastPath
     var pages: PageProcessor { PageProcessor(context: context) }
     var failures: FailureHandler { FailureHandler(context: context) }
     var supervisor: ModuleSupervisor { ModuleSupervisor(context: context) }
+    private var steering: LaneSteering { LaneSteering(context: context, lane: index, queue: store?.queue) }
     nonisolated var shards: ShardClient { ShardClient(context: context) }
 
     var frontier: LaneFrontier
@@ -79,13 +84,15 @@ import MocraFastPath
     nonisolated let unownedExecutor: UnownedSerialExecutor
 
     init(_ lane: any DownloadLane, index: Int, context: RunContext, features: [any Feature]) {
-        let commitPath = context.storage.makeCommitPath(lane: index, context)
+        let (commitPath, store) = context.storage.open(lane: index, context)
         let (limits, politeness) = (context.limits, context.politeness)
         self.lane = lane
         unsafe unownedExecutor = lane.executor
         self.index = index
         self.context = context
         self.commitPath = commitPath
+        self.store = store
+        queuedURLs = store == nil ? WorkGauge(context.coordinator) : nil
         policy = commitPath.policy
         let pipeline = Pipeline(features)
         self.pipeline = pipeline
@@ -100,8 +107,8 @@ import MocraFastPath
         frontier.sites.rateGroups = politeness.rateGroups
         frontier.sites.failureBudget = politeness.failureBudget
         frontier.hosts.hasStoredHosts = politeness.restartedAt != nil
-        random = RandomSource(seed: context.seed &+ UInt64(index))
-        classifier = context.classifier
+        random = RandomSource(seed: context.retries.seed &+ UInt64(index))
+        classifier = context.retries.classifier
         statistics = LaneStatistics(context)
         generator = RequestGenerator(context)
         fetcher = LaneFetcher(context)
@@ -150,7 +157,7 @@ import MocraFastPath
     private func stop() {
         guard !isStopping else { return }
         context.coordinator.endCapacityWaits()
-        commitPath.stop()
+        store?.stop()
         isStopping = true
         fetcher.dismissWaitingPages(on: self)
         while let page = unreported.popLast() { settle(attempt(page.id), .putBack()) }
@@ -184,7 +191,7 @@ import MocraFastPath
     /// Wakes a worker if there is something to do. Call it after every event that may have brought work.
     @inline(never)
     func pump() {
-        if !isStopping { commitPath.pageHosts(on: self) }
+        pageHosts()
         subrequests.admitWaiters(on: self)
         tellServed()
         if let hold = admission.hold(facts, at: .now()) {
@@ -197,6 +204,22 @@ import MocraFastPath
             Task { await LaneWorker.$number.withValue(number) { await self.work(number) } }
         }
     }
+
+    /// Moves hosts and their URLs in and out of memory.
+    private func pageHosts() {
+        guard !isStopping, let queue = store?.queue else { return }
+        for host in queue.evict(&frontier) {
+            blockedHosts.evict(host.index)
+            statistics.hostTimings.evict(host.index, named: host.name)
+        }
+        // The other runs of a node have their URLs in memory too.
+        let own = context.limits.bufferedURLsMax
+        let shared = memory?.limit(holding: frontier.requestsHeld, of: context.limits.runtimeURLsMax)
+        queue.refill(&frontier, urlsMax: min(own, shared ?? own))
+    }
+
+    /// Makes the run's outstanding work agree with the frontier. That may complete an in-memory run.
+    func reportQueue() { queuedURLs?.set(frontier.table.count) }
 
     /// Tells other lanes which of their hosts may now fetch from an address.
     private func tellServed() {
@@ -236,7 +259,7 @@ import MocraFastPath
         bottlenecks.sample(hosts: reason, on: self)
         let isBusy = hasWorkingHost || admission.hold(facts, at: now) != nil || reachability.outage != nil
         let abandoned = frontier.abandonExpiredHosts(isBusy: isBusy, at: now)
-        if let budget = frontier.sites.failureBudget { context.shardCalls?.progress.note(budget) }
+        if let budget = frontier.sites.failureBudget { context.shard.calls?.progress.note(budget) }
         for host in abandoned { failures.abandoned(host, at: now, on: self) }
         if !abandoned.isEmpty { pump() }
     }
@@ -319,7 +342,7 @@ import MocraFastPath
             return nil
         }
         let job = chooseJob()
-        if job == nil, !isStopping { commitPath.pageHosts(on: self) }
+        if job == nil { pageHosts() }
         tellServed()
         if job != nil {
             context.coordinator.began()
@@ -344,7 +367,7 @@ import MocraFastPath
                 context.politeness.hasModuleRates || context.errorWatch.holdsAny
                 ? frontier.next(at: now) { self.gate($0.moduleIndex, isFetch: $1, at: now) }
                 : frontier.next(at: now)
-            if context.politeness.hasModuleRates { commitPath.requestsPostponed(&frontier) }
+            if context.politeness.hasModuleRates { store?.queue.pager.requestsPostponed(&frontier) }
             switch action {
             case .fetch(let id) where frontier.entry(id).subject.payload.request.has(.unfetched):
                 frontier.undoFirstStart(id)
@@ -365,13 +388,15 @@ import MocraFastPath
                 let entry = frontier.entry(id)
                 frontier.setAside(id)
                 if entry.awaitsDemotion {
-                    commitPath.demote(entry, &frontier)
+                    store?.queue.demote(entry, &frontier)
                 } else {
                     setAside(entry.payload)
                 }
             case .fetchRobots(let ticket): return .robots(ticket)
             case .skip(let id, let reason):
-                if !commitPath.hold(id, reason, on: self) { end(attempt(id), .filter(reason)) }
+                if store?.queue.hold(id, reason, &frontier, &statistics) != true {
+                    end(attempt(id), .filter(reason))
+                }
             case .fail(let id, let failure, let wasTried): return .fail(id, failure, wasTried: wasTried)
             case .lookup(let url, let host): return .lookup(url, host: host)
             case .wait(let instant):
@@ -400,13 +425,13 @@ import MocraFastPath
 
     /// Charges a page's first fetch to the run's budget. If none is left, ends the lease and returns false.
     private func takePageBudget(_ id: RequestID, at now: LoopInstant) -> Bool {
-        if context.allowance?.take() == false {
+        if context.shard.allowance?.take() == false {
             frontier.undoFirstStart(id)
             settle(attempt(id), .putBack())
             return false
         }
         classifier.errors.began(at: now)
-        switch (context.coordinator.takePage(), policy.pageBudget) {
+        switch (context.budgets.takePage(), policy.pageBudget) {
         case (.granted, _): break
         case (.grantedLast, .keepsRest): isBudgetUsed = true
         case (.grantedLast, .filtersRest):
@@ -425,24 +450,18 @@ import MocraFastPath
     }
 
     private func filterUnstarted() {
-        context.coordinator.removeOutstanding(frontier.refuseUnstarted(.budget))
-    }
-
-    /// How many queued URLs a persistent run may have in this lane's memory now, beside the other runs'.
-    func bufferedURLsMax() -> Int {
-        let (count, own) = (frontier.requestsHeld, context.limits.bufferedURLsMax)
-        return min(own, memory?.limit(holding: count, of: context.limits.runtimeURLsMax) ?? own)
+        _ = frontier.refuseUnstarted(.budget)
+        reportQueue()
     }
 
     // MARK: Step inputs
 
-    /// Queues an input that already counts as outstanding.
     func start(_ input: StepInput) {
         generator.add(input)
         pump()
     }
 
-    /// Decodes and queues an input that a join or a gate released. It already counts as outstanding.
+    /// Decodes and queues an input that a join or a gate released. The caller has work outstanding.
     func start(_ task: StoredStepInput, at place: StoredStepInput.Position?) throws(UnreadableInput) {
         do {
             start(try StepInput(task, at: place, context))
@@ -456,12 +475,12 @@ import MocraFastPath
 
     // MARK: Module calls
 
-    /// Marks a page as inside module code, until `endCall` or `CommitPath.clearMark`.
+    /// Marks a page as inside module code, until `endCall` or `CrashMarks.clear`.
     func mark(_ id: RequestID) async -> Int? {
         guard let place = frontier.entry(id).subject.payload.place,
             context.modules[frontier.entry(id).subject.payload.moduleIndex].external == nil
         else { return nil }
-        return await commitPath.mark(.request(place.key), deaths: place.deaths, on: self)
+        return await store?.marks.set(.request(place.key), deaths: place.deaths)
     }
 
     /// Ends the calling worker's module call. Returns false if the call had expired, so that its work has
@@ -469,7 +488,7 @@ import MocraFastPath
     @inline(never)
     func endCall() -> Bool {
         guard let call = deadlines.end() else { return false }
-        if let slot = call.mark { commitPath.clearMark(slot) }
+        if let slot = call.mark { store?.marks.clear(slot) }
         return true
     }
 
@@ -479,8 +498,8 @@ import MocraFastPath
     /// Called after a suspended module's page has left the frontier. The page stops counting as outstanding,
     /// but the ledger still counts it as queued.
     func setAside(_ pending: PendingRequest) {
-        commitPath.setAside(pending, &frontier)
-        context.coordinator.removeOutstanding(1)
+        store?.queue.pager.setAside(pending, &frontier)
+        reportQueue()
     }
 
     // MARK: Messages
@@ -494,9 +513,9 @@ import MocraFastPath
         case .robotsKnown(let outcome, let home, let freshMs, let ageMs):
             robots.apply(outcome, of: home, freshMs: freshMs, ageMs: ageMs, on: self)
         case .served(let host): frontier.served(host)
-        case .orders(let orders): LaneSteering.apply(orders, on: self)
-        case .blockLists(let lists): LaneSteering.apply(lists, on: self)
-        case .patternsChanged: LaneSteering.applyPatterns(on: self)
+        case .orders(let orders): steering.apply(orders, &frontier)
+        case .blockLists(let lists): steering.apply(lists, &frontier)
+        case .patternsChanged: steering.applyPatterns(&frontier)
         case .pageBudgetUsed: return filterUnstarted()
         case .moduleSuspended: return supervisor.setAsideSuspended(on: self)
         }

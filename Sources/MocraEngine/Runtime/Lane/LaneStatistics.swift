@@ -12,6 +12,8 @@ struct LaneStatistics {
     var meter: LaneMeter
     var hostTimings = HostTimings()
     var inFlight = 0
+    /// A persistent run counts these in its store.
+    var outOfScope: OutOfScopeHosts = OutOfScopeHosts()
     /// As `RunProgress.trouble`.
     var trouble: String?
 
@@ -90,6 +92,7 @@ struct LaneStatistics {
         progress.ledger = frontier.ledger
         progress.skips = frontier.skips.merging(counters.skips) { $0 + $1 }
         progress.inFlight = inFlight
+        progress.outOfScope = outOfScope
         meter.report(to: &progress, context)
         progress.trouble = trouble
         progress.hosts = frontier.hosts.createdCount

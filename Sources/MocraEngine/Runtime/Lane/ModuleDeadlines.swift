@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// What a worker has handed to module code. `mark` is its slot from `CommitPath.mark`.
+/// What a worker has handed to module code. `mark` is its slot from `CrashMarks.set`.
 enum ModuleCall: Sendable {
     /// A page, which may have to wait for a parser thread.
     case page(Attempt, mark: Int?, turn: ParserTurn?)

@@ -18,7 +18,7 @@ struct ModuleSupervisor: Sendable {
             if let module, let stop = context.errorWatch.keepsThread(module: module) {
                 enforce(stop, on: lane)
             }
-            if let slot = call.mark { lane.commitPath.clearMark(slot) }
+            if let slot = call.mark { lane.store?.marks.clear(slot) }
             expire(call, on: lane)
             context.coordinator.ended()
         }

@@ -89,14 +89,14 @@ final class FailureConfirmer {
     /// nil if the failure is final. The run then warns unless it was confirmed.
     func lastChanceMs(
         after failure: ProvisionalFailure, _ url: WebURL, retries: Int, freeAttemptsUsed: Int,
-        on lane: isolated CrawlLane
+        _ statistics: inout LaneStatistics
     ) -> Int? {
         let verdict = record.machine.withLock {
             failure.verdict(&$0, retries: retries, freeAttemptsUsed: freeAttemptsUsed, at: .now())
         }
         if case .retry(let afterMs) = verdict { return afterMs }
         failed[url.href.hashValue] = nil
-        if verdict == .unconfirmed || failure.isExcused { lane.statistics.warn(.unconfirmedFailure(url)) }
+        if verdict == .unconfirmed || failure.isExcused { statistics.warn(.unconfirmedFailure(url)) }
         return nil
     }
 }

@@ -46,7 +46,7 @@ final class Reachability {
         self.context = context
         let loop = (lane as? any NetworkLane)?.ringLoop
         self.loop = loop
-        confirmer = FailureConfirmer(context.confirmation, loop: loop)
+        confirmer = FailureConfirmer(context.network.confirmation, loop: loop)
     }
 
     /// Whether the lane must start no job.
@@ -56,7 +56,7 @@ final class Reachability {
     var holdsNewHosts: Bool { !paused.isEmpty && trials == 0 }
     /// Whether a worker must call `waitForRecovery` after its job.
     var needsWatcher: Bool { !unattended.isEmpty }
-    var outage: Outage? { paused.lazy.compactMap(context.outages.outage).first }
+    var outage: Outage? { paused.lazy.compactMap(context.network.outages.outage).first }
 
     /// When work that an outage has interrupted may start again.
     static func retryTime() -> LoopInstant { LoopInstant.now().advanced(byMs: OutageMachine.aftermathMs) }
@@ -70,7 +70,7 @@ final class Reachability {
     func lookUp(_ url: WebURL, host: Int, on lane: isolated CrawlLane) async {
         // With a proxy pool, the lookup is left to the proxy or to the fetch.
         let module = lane.frontier.firstPayload(ofHost: host)?.moduleIndex
-        guard context.fetchRouter.proxies(of: module) == nil else {
+        guard context.network.router.proxies(of: module) == nil else {
             return lane.frontier.found(host, at: nil)
         }
         guard let loop else { return lane.frontier.found(host, at: await lane.lane.address(of: url)) }
@@ -99,8 +99,8 @@ final class Reachability {
 
     /// Throws in place of a fetch if the breaker of the host's address is open.
     @inline(never)
-    func checkAddress(of url: WebURL, host: Int, on lane: isolated CrawlLane) throws(FetchError) {
-        guard let place = lane.frontier.hosts[host].address.place, place.refuses(url) else { return }
+    func checkAddress(of url: WebURL, host: Int, _ frontier: inout LaneFrontier) throws(FetchError) {
+        guard let place = frontier.hosts[host].address.place, place.refuses(url) else { return }
         throw FetchError(
             kind: .timeoutConnect, code: "ADDRESS_DOWN",
             message: "no host at \(place.address) has accepted a connection on port \(url.effectivePort) for"
@@ -111,10 +111,10 @@ final class Reachability {
     @inline(never)
     func responded(
         _ download: borrowing Download, _ url: WebURL, host: Int, module: Int?, startedAt: LoopInstant,
-        at now: LoopInstant, on lane: isolated CrawlLane
+        at now: LoopInstant, _ frontier: inout LaneFrontier
     ) {
         guard loop != nil, download.origin == .network else { return }
-        lane.frontier.hosts[host].address.place?.responded(url)
+        frontier.hosts[host].address.place?.responded(url)
         confirmer.responded(
             url, isNewConnection: download.timing.connectUs > 0, startedAt: startedAt, at: now)
         if !paused.isEmpty {
@@ -127,7 +127,7 @@ final class Reachability {
         let address = download.remoteAddress
         let path = path(to: url, at: address, module: module)
         let witness = OutageMachine.Witness(url: url, address: path.part == .proxy ? nil : address, at: now)
-        context.outages.worked(path, startedAt: startedAt, witness: witness)
+        context.network.outages.worked(path, startedAt: startedAt, witness: witness)
     }
 
     /// Judges the failure of a fetch by the run's own client, which may take a check of its path.
@@ -167,9 +167,11 @@ final class Reachability {
         var waitMs = min(max(startedAt.milliseconds(to: failedAt), Self.pollMs.first), Self.pollMs.last)
         while !lane.isClosing {
             lane.preconditionIsolated()
-            switch await context.outages.isOurs(failure, startedAt: startedAt, failedAt: failedAt, on: loop) {
+            switch await context.network.outages.isOurs(
+                failure, startedAt: startedAt, failedAt: failedAt, on: loop)
+            {
             case true?:
-                let isOver = context.outages.outage(of: failure.path) == nil
+                let isOver = context.network.outages.outage(of: failure.path) == nil
                 if !isOver, paused.insert(failure.path).inserted { unattended.append(failure) }
                 return true
             case false?: return false
@@ -185,9 +187,9 @@ final class Reachability {
     @inline(never)
     func waitForRecovery(on lane: isolated CrawlLane) async {
         guard let loop, let failure = unattended.popLast() else { return }
-        let limitMs = context.outageMaxMs
+        let limitMs = context.network.outageMaxMs
         var trialAt = LoopInstant.now().advanced(byMs: Self.trialMs)
-        while !lane.isStopping, let outage = context.outages.outage(of: failure.path) {
+        while !lane.isStopping, let outage = context.network.outages.outage(of: failure.path) {
             lane.preconditionIsolated()
             if let limitMs, min(outage.durationMs, respondedAt.milliseconds(to: .now())) >= limitMs {
                 lane.stopRun(.outage(outage))
@@ -198,7 +200,7 @@ final class Reachability {
                 trialAt = LoopInstant.now().advanced(byMs: Self.trialMs)
                 lane.pump()
             }
-            await context.outages.recheck(failure, on: loop)
+            await context.network.outages.recheck(failure, on: loop)
             // Only a closing lane cancels the sleep, and it is stopping then.
             try? await Task.sleep(for: .milliseconds(Self.pollMs.last))
         }
@@ -213,7 +215,7 @@ final class Reachability {
     private func suspect(_ error: FetchError, _ url: WebURL, at address: InternetAddress?, module: Int?)
         -> OutageWatch.Failure?
     {
-        guard error.isRetryable, context.waitsForOutages else { return nil }
+        guard error.isRetryable, context.network.waitsForOutages else { return nil }
         var path = path(to: url, at: address, module: module)
         // Without an address, the host may be public or private, so the witnesses of both paths are used.
         var witnessPaths = path.part == .network && address == nil ? [false, true].map(directPath) : [path]
@@ -228,12 +230,12 @@ final class Reachability {
         return OutageWatch.Failure(
             path: path, url: url, address: address,
             isRefusal: error.kind == .reset || error.cause == .refused,
-            proxyPool: context.fetchRouter.proxies(of: module), witnessPaths: witnessPaths,
-            loops: context.loopSettings)
+            proxyPool: context.network.router.proxies(of: module), witnessPaths: witnessPaths,
+            loops: context.network.loopSettings)
     }
 
     private func path(to url: WebURL, at address: InternetAddress?, module: Int?) -> OutageWatch.Path {
-        if let pool = context.fetchRouter.proxies(of: module) {
+        if let pool = context.network.router.proxies(of: module) {
             return OutageWatch.Path(part: .proxy, identity: pool.id)
         }
         if let proxy = context.limits.fetch.proxy?.proxy(for: url) {

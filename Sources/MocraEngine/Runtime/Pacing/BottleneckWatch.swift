@@ -61,7 +61,7 @@ final class BottleneckWatch {
             isHeldByStore: lane.frontier.workingSet.isHeldByStore)
         if sample.pathLimit == nil, !sample.isLoopBusy {
             if lane.frontier.lookups.isBackedUp, loop?.hasWindowQueue != true { sample.pathLimit = .resolver }
-            if lane.context.fetchRouter.proxies(of: nil)?.isExhausted == true { sample.pathLimit = .proxy }
+            if lane.context.network.router.proxies(of: nil)?.isExhausted == true { sample.pathLimit = .proxy }
         }
         return lane.admission.limit(lane.facts, sample, hosts: hosts, at: now)
     }

@@ -43,7 +43,7 @@ final class Attempt: @unchecked Sendable {
     /// Warnings about what the page's output lacks. They are dropped if the attempt leaves the page queued.
     var gaps: PageGaps = PageGaps()
     /// Rows for the commit that ends the page. An in-memory run ignores them.
-    var changes: [PageCommit.Change] = []
+    var changes: [FeatureChange<Void>] = []
     /// Decides which of the page's links are new, in place of the run's seen set. It needs a persistent run.
     var participant: (any CommitParticipant)?
     /// The page ends only after these. If one fails, so does the run.
@@ -57,6 +57,8 @@ final class Attempt: @unchecked Sendable {
     var hasStepSeenFailure: Bool = false
     /// Set by `CrawlLane.settle`. A worker whose module has missed its deadline finds it set.
     var isSettled: Bool = false
+    /// As `PageCommit.hold`.
+    var hold: RunHold?
 
     init(
         _ id: RequestID, _ entry: RequestEntry<PendingRequest>, _ rules: StepRules?, _ services: StageServices
@@ -70,8 +72,9 @@ final class Attempt: @unchecked Sendable {
     }
 
     var url: WebURL { entry.url }
-    /// The index of the page's module in `RunContext.modules`.
+    /// The index of the page's module in the run's modules.
     var module: Int { page.moduleIndex }
+    var canRetryLater: Bool { mayRetryLater && entry.payload.isRepeatable }
     var host: HostControl { services.host(of: id) }
     /// False only for a step that reaches beyond its module's scope.
     var isInScope: Bool { rules?.reach != .beyondScope || services.isInScope(id) }

@@ -22,7 +22,7 @@ struct FailureHandler: Sendable {
         if case .fail = decision.step, let provisional,
             let afterMs = lane.reachability.confirmer.lastChanceMs(
                 after: provisional, attempt.sent?.url ?? attempt.url, retries: progress.retries,
-                freeAttemptsUsed: progress.localRetries, on: lane)
+                freeAttemptsUsed: progress.localRetries, &lane.statistics)
         {
             return .retry(afterMs: afterMs, cause: .machine)
         }

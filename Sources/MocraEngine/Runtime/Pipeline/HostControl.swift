@@ -17,7 +17,7 @@ struct HostControl: Sendable {
     /// Changes what a later process will know about the host.
     func store(_ change: @Sendable (inout StoredHost) -> Void) {
         lane.assumeIsolated {
-            $0.commitPath.updateHost(String($0.frontier.entry(id).url.host), &$0.frontier, change)
+            $0.store?.queue.hosts.update(String($0.frontier.entry(id).url.host), &$0.frontier, change)
         }
     }
 

@@ -34,10 +34,10 @@ struct PageFetcher: Sendable {
         let slot = attempt.page.request.downloader == nil ? nil : await lane.mark(attempt.id)
         defer {
             leaveModuleLimits(attempt)
-            if let slot { lane.commitPath.clearMark(slot) }
+            if let slot { lane.store?.marks.clear(slot) }
         }
         if attempt.usesOwnPath {
-            try lane.reachability.checkAddress(of: request.url, host: attempt.entry.host, on: lane)
+            try lane.reachability.checkAddress(of: request.url, host: attempt.entry.host, &lane.frontier)
         }
         let download = try await lane.fetcher.fetchPage(
             request, for: attempt.page, saver: attempt.saver, requested: departure(of: attempt.id, on: lane),
@@ -77,7 +77,8 @@ struct PageFetcher: Sendable {
         lane.statistics.inFlight -= 1
         if attempt.usesOwnPath {
             lane.reachability.responded(
-                download, url, host: host, module: module, startedAt: attempt.startedAt, at: now, on: lane)
+                download, url, host: host, module: module, startedAt: attempt.startedAt, at: now,
+                &lane.frontier)
         }
         if download.origin == .cache {
             lane.frontier.spared(id)
@@ -86,10 +87,10 @@ struct PageFetcher: Sendable {
         }
         lane.noteResponseTime(of: download, at: now)
         // Behind proxies all hosts would seem to be at one address.
-        if context.fetchRouter.proxies(of: module) == nil {
+        if context.network.router.proxies(of: module) == nil {
             lane.frontier.found(host, at: download.remoteAddress)
         }
-        if !context.coordinator.takeBytes(download.wireBytes) { lane.stopRun(.maxBytes) }
+        if !context.budgets.takeBytes(download.wireBytes) { lane.stopRun(.maxBytes) }
         var fetchMs = attempt.startedAt.milliseconds(to: now)
         // The wait for another run at the same host is not the host's time.
         if context.politeness.sharedHosts != nil, timing.totalUs > 0 {
@@ -177,7 +178,7 @@ struct PageFetcher: Sendable {
         }
         let after = lane.frontier.hosts[host].politeness.backoff.pauseMs
         guard after != before else { return }
-        lane.commitPath.updateHost(lane.frontier.hosts[host].name, &lane.frontier) { $0.pauseMs = after }
+        lane.store?.queue.hosts.update(lane.frontier.hosts[host].name, &lane.frontier) { $0.pauseMs = after }
     }
 }
 

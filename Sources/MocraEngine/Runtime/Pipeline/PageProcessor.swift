@@ -78,7 +78,7 @@ struct PageProcessor: Sendable {
         }
         lane.settle(attempt, .commit)
         // The page is committed and its lease has ended, so slow sinks hold up only this worker.
-        guard let outbox = context.durable?.outbox, !outbox.hasRoom else { return }
+        guard let outbox = lane.store?.durable.outbox, !outbox.hasRoom else { return }
         lane.admission.process.beginSinkWait()
         await outbox.waitForRoom()
         lane.admission.process.endSinkWait(&lane.frontier.workingSet, at: .now())

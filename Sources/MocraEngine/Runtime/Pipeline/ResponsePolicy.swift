@@ -34,7 +34,7 @@ struct ResponsePolicy: Sendable {
             context.politeness.failureBudget?.abandonsHosts == true
         {
             let row = StoredSite.row(served: attempt.url.host)
-            attempt.changes.append { _, batch, _ in batch.put(.meta, row.key, row.value) }
+            attempt.changes.append { batch, _ in batch.put(.meta, row.key, row.value) }
         }
         switch step {
         case .retryLocally:

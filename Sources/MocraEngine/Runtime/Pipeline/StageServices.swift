@@ -36,7 +36,7 @@ struct StageServices: Sendable {
         lane.assumeIsolated { change(&$0.frontier.waste) }
     }
 
-    func save(_ cookies: CookieChanges) { lane.assumeIsolated { $0.commitPath.save(cookies) } }
+    func save(_ cookies: CookieChanges) { lane.assumeIsolated { $0.store?.durable.save(cookies) } }
 
     func stopRun() { lane.assumeIsolated { $0.stopRun() } }
 

@@ -1,35 +1,5 @@
 import MocraFastPath
 
-/// An optional capability of a run. It holds what the lanes share, and adds its stages to each of them.
-///
-/// Isolation: any thread.
-protocol Feature: AnyObject, Sendable {
-    /// Called once per lane. A stage without state of its own can be the feature itself.
-    func addStages(to pipeline: Pipeline)
-
-    /// Starts background work, before the run has any pages.
-    func start(_ lanes: [CrawlLane], _ context: RunContext)
-    /// Called when a persistent run has no work left. Returns true if the feature has added some.
-    func continueRun() -> Bool
-    /// Ends the background work, after the lanes have closed.
-    func stop() async
-    /// Runs beside the delivery of a persistent run's items, and is awaited and cancelled with it. It must
-    /// return once `stop` was called and the feature's own output is delivered.
-    func deliver() async throws(EngineError)
-    /// Called once the sinks have all items of the run.
-    func itemsDelivered(wasInterrupted: Bool) async
-    func report(to progress: inout RunProgress)
-}
-
-extension Feature {
-    func start(_ lanes: [CrawlLane], _ context: RunContext) {}
-    func continueRun() -> Bool { false }
-    func stop() async {}
-    func deliver() async throws(EngineError) {}
-    func itemsDelivered(wasInterrupted: Bool) async {}
-    func report(to progress: inout RunProgress) {}
-}
-
 /// Changes a page's request, or ends the page without a fetch.
 protocol FetchStage: AnyObject {
     func prepare(_ attempt: Attempt) -> StageResult

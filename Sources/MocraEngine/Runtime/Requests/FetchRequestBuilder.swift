@@ -3,7 +3,7 @@ import MocraFastPath
 /// Turns a queued request into what the downloader sends, with its module's headers, cookies and limits.
 final class FetchRequestBuilder {
     private let modules: [CompiledModule]
-    private let coordinator: RunCoordinator
+    private let seeds: RunSeeds
     private let sessions: RunSessions
     private let review: PageReview
     private let readsAllBodies: Bool
@@ -13,7 +13,7 @@ final class FetchRequestBuilder {
 
     init(_ context: RunContext, stages: [any HeaderStage]) {
         modules = context.modules
-        coordinator = context.coordinator
+        seeds = context.seeds
         sessions = context.sessions
         review = context.urlRules.review
         readsAllBodies = context.plan.recordsResponses
@@ -33,8 +33,8 @@ final class FetchRequestBuilder {
             let name = field.name.lowercased()
             if request.headers.contains(where: { $0.name.lowercased() == name }) { continue }
             if Redirects.isBoundToOrigin(name),
-                !coordinator.isStartOrigin(request.url.origin, module: pending.moduleIndex),
-                modules[module].external?.credentials.allows(field, for: pending, coordinator) != true
+                !seeds.isStartOrigin(request.url.origin, module: pending.moduleIndex),
+                modules[module].external?.credentials.allows(field, for: pending, seeds) != true
             {
                 continue
             }
@@ -54,7 +54,7 @@ final class FetchRequestBuilder {
             fetch.mediaBytesMax = review.mediaBytesMax(for: modules[module])
         }
         fetch.keepsEncodedBody = readsAllBodies
-        fetch.usesSearchDomains = coordinator.isSeedHost(request.url.host)
+        fetch.usesSearchDomains = seeds.isSeedHost(request.url.host)
         // An immediate resend would ignore the host's delay, so the frontier retries instead.
         fetch.resendsOverFreshConnection = !isPaced
         return fetch

@@ -42,8 +42,8 @@ final class LaneFetcher {
         saver: BodySaver? = nil, requested: (@Sendable () -> Void)?, on lane: isolated CrawlLane
     ) async throws(FetchError) -> Download {
         let seat = seat ?? context.politeness.sharedHosts
-        guard seat != nil || context.fence != nil || !context.fetchSlots.isEmpty else {
-            return try await context.fetchRouter.fetch(
+        guard seat != nil || context.fence != nil || !context.network.slots.isEmpty else {
+            return try await context.network.router.fetch(
                 request, for: page, of: module, on: lane, saver: saver, requested: requested
             ) { () throws(FetchError) in }
         }
@@ -72,7 +72,7 @@ final class LaneFetcher {
         var answer = SharedHosts.Answer.begins
         if let seat {
             answer = await seat.hosts.begin(
-                host, for: seat.run, delayMs: delayMs(of: request.url, on: lane),
+                host, for: seat.run, delayMs: delayMs(of: request.url, &lane.frontier),
                 waitMsMax: page == nil && module != nil ? SharedHosts.loginMsMax : SharedHosts.blockMsMax)
         }
         var slots: FetchSlots?
@@ -90,11 +90,11 @@ final class LaneFetcher {
         switch answer {
         case .begins: break
         case .cancelled: throw .cancellation
-        case .blocked(let until): throw postpone(request.url, until: until, on: lane)
+        case .blocked(let until): throw postpone(request.url, until: until, &lane.frontier)
         }
         let url = request.url
-        defer { seat?.hosts.ended(host, delayMs: owedMs(after: url, on: lane)) }
-        return try await context.fetchRouter.fetch(
+        defer { seat?.hosts.ended(host, delayMs: owedMs(after: url, &lane.frontier)) }
+        return try await context.network.router.fetch(
             request, for: page, of: module, on: lane, saver: saver, requested: requested
         ) { () throws(FetchError) in
             try checkAfterWaiting(url, host: host, isPage: page != nil, on: lane)
@@ -108,7 +108,7 @@ final class LaneFetcher {
     {
         if isPage, lane.dismissesWaitingPages { throw .cancellation }
         if let until = context.politeness.sharedHosts?.hosts.blockedUntil(host) {
-            throw backOff(from: url, until: until, on: lane)
+            throw backOff(from: url, until: until, &lane.frontier)
         }
         // An operator's block does not apply to robots.txt and logins: other hosts wait for them.
         let index = lane.frontier.hostIndex(of: url)
@@ -125,8 +125,8 @@ final class LaneFetcher {
     /// Waits for the run's share of a borrowed loop's connections, before the fetch's timeouts start. A
     /// cancelled task gets no slot, and its fetch fails.
     private func poolSlot(on lane: isolated CrawlLane) async -> FetchSlots? {
-        guard !context.fetchSlots.isEmpty else { return nil }
-        let slots = context.fetchSlots[lane.index]
+        guard !context.network.slots.isEmpty else { return nil }
+        let slots = context.network.slots[lane.index]
         return await slots.acquire() ? slots : nil
     }
 
@@ -140,18 +140,18 @@ final class LaneFetcher {
 
     /// Blocks the host.
     @inline(never)
-    private func backOff(from url: WebURL, until: LoopInstant, on lane: isolated CrawlLane) -> FetchError {
-        lane.frontier.block(hostOf: url, until: until, for: .backoff)
+    private func backOff(from url: WebURL, until: LoopInstant, _ frontier: inout LaneFrontier) -> FetchError {
+        frontier.block(hostOf: url, until: until, for: .backoff)
         return .hostBlocked
     }
 
     /// As `backOff`, except that the wait for an operator's delay counts from now, and ends with that delay.
     @inline(never)
-    private func postpone(_ url: WebURL, until: LoopInstant, on lane: isolated CrawlLane) -> FetchError {
-        guard until > .now(), owedMs(after: url, on: lane) < delayMs(of: url, on: lane),
+    private func postpone(_ url: WebURL, until: LoopInstant, _ frontier: inout LaneFrontier) -> FetchError {
+        guard until > .now(), owedMs(after: url, &frontier) < delayMs(of: url, &frontier),
             context.politeness.sharedHosts?.hosts.blockedUntil(String(url.host)) == nil
-        else { return backOff(from: url, until: until, on: lane) }
-        lane.frontier.noteNavigation(to: url, at: .now())
+        else { return backOff(from: url, until: until, &frontier) }
+        frontier.noteNavigation(to: url, at: .now())
         return .hostBlocked
     }
 
@@ -173,23 +173,23 @@ final class LaneFetcher {
     /// The host's politeness delay. It looks the host up each time, because a login's host can be evicted
     /// while the login waits.
     @inline(never)
-    private func delayMs(of url: WebURL, on lane: isolated CrawlLane) -> Int {
-        let index = lane.frontier.hostIndex(of: url)
+    private func delayMs(of url: WebURL, _ frontier: inout LaneFrontier) -> Int {
+        let index = frontier.hostIndex(of: url)
         // A delay that came with a moved crawl must not slow other runs down.
         if let sharedMs = context.politeness.sharedDelayMs,
             context.plan.movedOverrides?.setsDelay(of: url.host) == true
         {
-            let crawlDelayMs = lane.frontier.hosts[index].politeness.crawlDelayMs
+            let crawlDelayMs = frontier.hosts[index].politeness.crawlDelayMs
             return max(sharedMs, crawlDelayMs)
         }
-        return lane.frontier.hosts[index].politeness.distanceMs(withDelay: context.politeness.sharedDelayMs)
+        return frontier.hosts[index].politeness.distanceMs(withDelay: context.politeness.sharedDelayMs)
     }
 
     /// What other runs must wait after a fetch. Each adds an operator's delay itself, while it is set.
     @inline(never)
-    private func owedMs(after url: WebURL, on lane: isolated CrawlLane) -> Int {
-        let delayMs = delayMs(of: url, on: lane)
-        let host = lane.frontier.hosts[lane.frontier.hostIndex(of: url)].politeness
+    private func owedMs(after url: WebURL, _ frontier: inout LaneFrontier) -> Int {
+        let delayMs = delayMs(of: url, &frontier)
+        let host = frontier.hosts[frontier.hostIndex(of: url)].politeness
         guard host.askedMs > max(host.delayMs, host.crawlDelayMs) else { return delayMs }
         return min(delayMs, max(context.politeness.sharedDelayMs ?? host.delayMs, host.crawlDelayMs))
     }

@@ -76,7 +76,7 @@ struct RefetchClient: Sendable {
         do throws(FetchError) {
             let answer = try await SubrequestClient.fetch(subrequest, from: lane)
             // Behind proxies all hosts would seem to be at one address.
-            if context.fetchRouter.proxies(of: page.moduleIndex) == nil {
+            if context.network.router.proxies(of: page.moduleIndex) == nil {
                 lane.frontier.found(lane.frontier.hostIndex(of: page.request.url), at: answer.remoteAddress)
             }
             if answer.status == earlierStatus || 200..<300 ~= answer.status { return .fetched }

@@ -37,7 +37,7 @@ struct SessionClient: Sendable {
             download, pending: page, depth: 0, fetchMs: begunAt.milliseconds(to: .now()),
             fetchedAt: .now(), robotsPolicy: context.politeness.pageRobots[module])
         if shard == nil, let changes = context.sessions.takeCookies(response, module: module) {
-            lane.commitPath.save(changes)
+            lane.store?.durable.save(changes)
         }
         return response
     }

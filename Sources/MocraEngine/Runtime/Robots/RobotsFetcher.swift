@@ -22,7 +22,7 @@ struct RobotsFetcher: Sendable {
         }
         let client = context.politeness.robotsCache
         let key = RobotsCache.Key(
-            ticket, scope: client.scope, usesSearchDomains: context.coordinator.isSeedHost(ticket.url.host))
+            ticket, scope: client.scope, usesSearchDomains: context.seeds.isSeedHost(ticket.url.host))
         switch await client.cache.lookup(key, ttlMs: context.limits.frontier.robotsTtlMs, at: .now()) {
         case .miss:
             client.cache.finish(key, with: await request(ticket, on: lane), at: .now())
@@ -34,7 +34,7 @@ struct RobotsFetcher: Sendable {
 
     /// Ends a ticket without another request, as if its robots.txt were unreachable.
     func giveUp(_ ticket: RobotsTicket, reason: String, on lane: isolated CrawlLane) {
-        warn(of: .disallowAll, ticket, reason: reason, on: lane)
+        warn(of: .disallowAll, ticket, reason: reason, &lane.statistics)
         perform(.disallowAll, ticket, Found(), on: lane)
     }
 
@@ -65,11 +65,12 @@ struct RobotsFetcher: Sendable {
         lane.statistics.inFlight += 1
         let (startedAt, host) = (LoopInstant.now(), lane.frontier.hostIndex(of: ticket.url))
         do throws(FetchError) {
-            try lane.reachability.checkAddress(of: ticket.url, host: host, on: lane)
+            try lane.reachability.checkAddress(of: ticket.url, host: host, &lane.frontier)
             let download = try await download(ticket, on: lane)
             if lane.shards.otherShard(for: ticket.url) == nil {
                 lane.reachability.responded(
-                    download, ticket.url, host: host, module: nil, startedAt: startedAt, at: .now(), on: lane)
+                    download, ticket.url, host: host, module: nil, startedAt: startedAt, at: .now(),
+                    &lane.frontier)
             }
             let canWait = await canWait(after: download.status, ticket, on: lane)
             return received(download, ticket, startedAt: startedAt, canWait: canWait, on: lane)
@@ -80,8 +81,8 @@ struct RobotsFetcher: Sendable {
     }
 
     /// Whether a failing robots.txt gets a minute after the other hosts have finished.
-    private func waitsAtEnd(on lane: isolated CrawlLane) -> Bool {
-        lane.frontier.sites.failureBudget?.applies == true && !context.modules.contains(where: \.checksLinks)
+    private func waitsAtEnd(_ budget: FailureBudget?) -> Bool {
+        budget?.applies == true && !context.modules.contains(where: \.checksLinks)
     }
 
     /// Whether the run can afford to wait for a failing robots.txt. A shard without other work asks the other
@@ -91,8 +92,8 @@ struct RobotsFetcher: Sendable {
         guard status >= 500 || status == 429, let budget = lane.frontier.sites.failureBudget else {
             return false
         }
-        if waitsAtEnd(on: lane) || budget.hasOtherWork(at: .now()) { return true }
-        guard let calls = context.shardCalls,
+        if waitsAtEnd(budget) || budget.hasOtherWork(at: .now()) { return true }
+        guard let calls = context.shard.calls,
             ticket.retries >= max(1, context.plan.configuration.crawler.requestMaxRetries)
         else { return false }
         return await calls.progress.isAnyOtherShardBusy(calls)
@@ -107,7 +108,7 @@ struct RobotsFetcher: Sendable {
         // Otherwise new hosts would flood a shared queue with handshakes before any page shows it.
         lane.noteResponseTime(of: download, at: .now())
         // No page waits for these writes.
-        _ = lane.pipeline.received(download, for: fetchRequest(ticket, on: lane))
+        _ = lane.pipeline.received(download, for: fetchRequest(ticket, &lane.frontier))
         lane.frontier.robotsFetchEnded(
             ticket, sentAt: download.timing.requestLeft(before: .now()), isUnsent: download.origin == .cache)
         let answer = answer(download, ticket.url)
@@ -117,7 +118,7 @@ struct RobotsFetcher: Sendable {
         let response = SiteResponse(status: download.status, retryAfterMs: nil, startedAt: startedAt)
         var ticket = ticket
         ticket.hasFailedWithStatus = !response.isAnswer && !ticket.isRefresh
-        var step = nextStep(withCookies(ticket, of: download), answer, on: lane)
+        var step = nextStep(Self.withCookies(ticket, of: download), answer, on: lane)
         if lane.frontier.robotsResponded(response, to: ticket, at: .now()) {
             var free = ticket
             free.localRetries += 1
@@ -125,10 +126,10 @@ struct RobotsFetcher: Sendable {
         } else if step == .disallowAll, canWait {
             step = lane.frontier.furtherRobotsRetry(ticket, at: .now()) ?? step
         }
-        var found = Found(freshMs: freshMs(download), isShared: download.origin == .network)
+        var found = Found(freshMs: Self.freshMs(download), isShared: download.origin == .network)
         if step == .readRules { found.rules = readRules(download) }
         let status = download.status
-        warn(of: step, ticket, reason: "status \(status)", on: lane)
+        warn(of: step, ticket, reason: "status \(status)", &lane.statistics)
         perform(step, ticket, found, on: lane)
         lane.pump()
         // The response cache does not record which proxy or TLS identity a response came through.
@@ -171,11 +172,11 @@ struct RobotsFetcher: Sendable {
             step = .failed(FetchFailure(error))
         } else {
             step = nextStep(ticket, FetchFailure(error), finding.provisional, on: lane)
-            if case .failed(let failure) = step, waitsAtEnd(on: lane) {
+            if case .failed(let failure) = step, waitsAtEnd(lane.frontier.sites.failureBudget) {
                 step = lane.frontier.robotsRetry(after: failure, ticket, startedAt: startedAt) ?? step
             }
         }
-        warn(of: step, ticket, reason: error.message, on: lane)
+        warn(of: step, ticket, reason: error.message, &lane.statistics)
         perform(step, ticket, Found(), on: lane)
         lane.pump()
     }
@@ -196,7 +197,7 @@ struct RobotsFetcher: Sendable {
             let afterMs = lane.reachability.confirmer.lastChanceMs(
                 after: provisional, ticket.url, retries: ticket.retries,
                 freeAttemptsUsed: ticket.localRetries,
-                on: lane)
+                &lane.statistics)
         else { return step }
         return .fetch(free, afterMs: afterMs, blocksHost: false)
     }
@@ -204,7 +205,8 @@ struct RobotsFetcher: Sendable {
     private func nextStep(
         _ ticket: RobotsTicket, _ answer: OriginRobotsMachine.Answer, on lane: isolated CrawlLane
     ) -> OriginRobotsMachine.Step {
-        OriginRobotsMachine(policy: context.robotsPolicy).step(ticket, answer, random: lane.random.next())
+        OriginRobotsMachine(policy: context.retries.robotsPolicy).step(
+            ticket, answer, random: lane.random.next())
     }
 
     /// Sends a ticket's request, through another shard if a redirect has led to one of its hosts.
@@ -213,7 +215,7 @@ struct RobotsFetcher: Sendable {
     {
         guard let shard = lane.shards.otherShard(for: ticket.url) else {
             return try await lane.fetcher.fetch(
-                lane.pipeline.sending(fetchRequest(ticket, on: lane)), of: nil,
+                lane.pipeline.sending(fetchRequest(ticket, &lane.frontier)), of: nil,
                 requested: departure(of: ticket, on: lane), on: lane)
         }
         return try await lane.shards.fetch(
@@ -226,7 +228,8 @@ struct RobotsFetcher: Sendable {
     func fetchForOtherShard(_ url: WebURL, on lane: isolated CrawlLane) async throws(FetchError) -> Download {
         let seat = context.politeness.sharedHosts.map { SharedHostsHandle($0.hosts) }
         let download = try await lane.fetcher.fetch(
-            lane.pipeline.sending(fetchRequest(url, on: lane)), of: nil, seat: seat, requested: nil, on: lane)
+            lane.pipeline.sending(fetchRequest(url, &lane.frontier)), of: nil, seat: seat, requested: nil,
+            on: lane)
         if let waitMs = RetryAfter.waitMs(status: download.status, download.header("retry-after")) {
             lane.hold(url, forMs: waitMs, from: .now())
         }
@@ -236,7 +239,7 @@ struct RobotsFetcher: Sendable {
     /// Reports a failure of robots.txt that keeps the crawl from an origin.
     private func warn(
         of step: OriginRobotsMachine.Step, _ ticket: RobotsTicket, reason: @autoclosure () -> String,
-        on lane: isolated CrawlLane
+        _ statistics: inout LaneStatistics
     ) {
         // A failed refresh needs no warning, because the earlier rules stay in force.
         guard !ticket.isRefresh else { return }
@@ -250,10 +253,10 @@ struct RobotsFetcher: Sendable {
             ]
             if ticket.isAtHome, unreachable.contains(failure.kind) { return }
         }
-        lane.statistics.warn(.robotsUnavailable(ticket.url, of: ticket.home, reason: reason()))
+        statistics.warn(.robotsUnavailable(ticket.url, of: ticket.home, reason: reason()))
     }
 
-    func withCookies(_ ticket: RobotsTicket, of download: borrowing Download) -> RobotsTicket {
+    static func withCookies(_ ticket: RobotsTicket, of download: borrowing Download) -> RobotsTicket {
         guard Redirects.statuses.contains(download.status), ticket.isAtHome
         else { return ticket }
         var ticket = ticket
@@ -266,17 +269,17 @@ struct RobotsFetcher: Sendable {
     }
 
     @inline(never)
-    private func fetchRequest(_ ticket: RobotsTicket, on lane: isolated CrawlLane) -> FetchRequest {
-        var request = fetchRequest(ticket.url, on: lane)
+    private func fetchRequest(_ ticket: RobotsTicket, _ frontier: inout LaneFrontier) -> FetchRequest {
+        var request = fetchRequest(ticket.url, &frontier)
         if let cookies = ticket.cookieHeader { request.headers.append(HeaderField("Cookie", cookies)) }
         return request
     }
 
-    func fetchRequest(_ url: WebURL, on lane: isolated CrawlLane) -> FetchRequest {
+    func fetchRequest(_ url: WebURL, _ frontier: inout LaneFrontier) -> FetchRequest {
         var request = FetchRequest(url)
-        request.usesSearchDomains = context.coordinator.isSeedHost(url.host)
+        request.usesSearchDomains = context.seeds.isSeedHost(url.host)
         // An immediate resend would ignore the host's delay.
-        request.resendsOverFreshConnection = !lane.frontier.isPaced(hostOf: url)
+        request.resendsOverFreshConnection = !frontier.isPaced(hostOf: url)
         request.timeoutMs = context.limits.frontier.robotsTimeoutMs
         // The extra byte shows that the file is longer than the parser reads.
         request.bodyBytesMax = RobotsParser.bytesMax + 1
@@ -323,7 +326,7 @@ struct RobotsFetcher: Sendable {
     private func remember(_ found: Found, of home: WebURL) {
         let (client, now) = (context.politeness.robotsCache, LoopInstant.now().nanoseconds)
         let entry = RobotsCache.Entry(
-            home: home.href, usesSearchDomains: context.coordinator.isSeedHost(home.host), rules: found.rules,
+            home: home.href, usesSearchDomains: context.seeds.isSeedHost(home.host), rules: found.rules,
             freshMs: found.freshMs,
             receivedAt: LoopInstant(nanoseconds: now - min(now, UInt64(found.ageMs) * 1_000_000)))
         client.cache.add(entry, in: client.scope)
@@ -334,13 +337,13 @@ struct RobotsFetcher: Sendable {
         _ outcome: RobotsOutcome, of home: WebURL, freshMs: Int?, ageMs: Int, on lane: isolated CrawlLane
     ) {
         lane.frontier.robotsKnown(outcome, of: home, freshMs: freshMs, ageMs: ageMs, at: LoopInstant.now())
-        if case .allowAll = outcome { lane.commitPath.save(.allowAll, of: home) }
+        if case .allowAll = outcome { lane.store?.queue.hosts.save(.allowAll, of: home) }
         guard case .rules(let rules) = outcome else { return }
-        lane.commitPath.save(rules, of: home)
+        lane.store?.queue.hosts.save(rules, of: home)
         if rules.isTruncated { lane.statistics.warn(.robotsTruncated(home)) }
         guard let delay = rules.crawlDelay else { return }
         let ms = min(delay.millisecondsRoundedUp, context.limits.frontier.crawlDelayMaxMs)
-        lane.commitPath.updateHost(String(home.host), &lane.frontier) {
+        lane.store?.queue.hosts.update(String(home.host), &lane.frontier) {
             $0.crawlDelayMs = max($0.crawlDelayMs, ms)
         }
     }
@@ -357,7 +360,7 @@ struct RobotsFetcher: Sendable {
             retryAfterMs: RetryAfter.waitMs(status: download.status, download.header("retry-after")))
     }
 
-    func freshMs(_ download: borrowing Download) -> Int? {
+    static func freshMs(_ download: borrowing Download) -> Int? {
         RobotsFreshness.freshMs(
             cacheControl: download.header("cache-control"), expires: download.header("expires"),
             date: download.header("date"), age: download.header("age"), now: .now())

@@ -1,11 +1,13 @@
 import MocraFastPath
 import Synchronization
 
-/// Counts a run's work and budgets across its lanes, and decides when the run ends.
+/// Counts a run's work across its lanes, and decides when the run ends.
 ///
-/// A run completes when nothing is *outstanding*. Each URL and step input counts from before it is queued
-/// until it is settled. A stopped run ends when all lanes have stopped and nothing is *active*: no job is
-/// running, and no message between lanes is in flight.
+/// A run completes when nothing is *outstanding*, and only two types change that count. A `WorkGauge` follows
+/// a ledger's queued URLs. All other work has a `RunHold`, such as a step input or a message with links.
+///
+/// A stopped run ends when all lanes have stopped and nothing is *active*: no job is running, and no message
+/// between lanes is in flight.
 final class RunCoordinator: Sendable {
     /// How the run ended.
     enum End: Sendable {
@@ -39,11 +41,6 @@ final class RunCoordinator: Sendable {
         var end: End?
         var waiter: CheckedContinuation<End, Never>?
         var stopCause: StopCause?
-        var startOrigins: [Set<String>]
-        /// The hosts of all start origins, as hashed by `KeyLayout.hash`.
-        var seedHosts: Set<UInt64> = []
-        /// Modules whose seeds are being streamed.
-        var seedFeeds: Set<Int> = []
         /// How often work has come from outside.
         var arrivals: Int = 0
         var lastLook: (@Sendable () -> Bool)?
@@ -64,41 +61,23 @@ final class RunCoordinator: Sendable {
     private let outstanding = Atomic<Int>(0)
     private let active = Atomic<Int>(0)
     private let lanesStopped = Atomic<Int>(0)
-    /// What is left of the page budget.
-    private let pagesLeft: Atomic<Int>
-    /// What is left of the byte budget.
-    private let bytesLeft: Atomic<Int>
-    private let gate: Mutex<Gate>
+    private let gate: Mutex<Gate> = Mutex(Gate())
     /// One more than the highest threshold in `waitsForRoom`, or 0 without waiters. Written under the lock.
     private let roomMark = Atomic<Int>(0)
     /// The outstanding inputs of streaming steps. `waitForRoom` excludes them, or they would wait for
     /// themselves.
     private let streams = Atomic<Int>(0)
-    /// The streamed seeds, by module. Their origins are not in `Gate.startOrigins`.
-    private let seedIndexes: [SeedIndex?]
-    let addedSeeds: AddedSeeds = AddedSeeds()
-    let seedProgress = SeedProgress()
 
-    init(
-        laneCount: Int, moduleCount: Int, pagesMax: Int?, bytesMax: Int? = nil,
-        seedIndexes: [SeedIndex?]? = nil
-    ) {
-        self.laneCount = laneCount
-        self.seedIndexes = seedIndexes ?? Array(repeating: nil, count: moduleCount)
-        pagesLeft = Atomic(pagesMax ?? .max)
-        bytesLeft = Atomic(bytesMax ?? .max)
-        gate = Mutex(Gate(startOrigins: Array(repeating: [], count: moduleCount)))
-    }
+    init(laneCount: Int) { self.laneCount = laneCount }
 
     // MARK: Outstanding work
 
-    /// Counts new URLs or step inputs. Call it before any other thread can settle them.
-    func addOutstanding(_ count: Int) {
+    fileprivate func addOutstanding(_ count: Int) {
         outstanding.wrappingAdd(count, ordering: .relaxed)
     }
 
-    /// Counts settled work. At zero the run completes, unless the `beforeCompletion` hook adds more.
-    func removeOutstanding(_ count: Int) {
+    /// At zero the run completes, unless the `beforeCompletion` hook adds more.
+    fileprivate func removeOutstanding(_ count: Int) {
         guard count > 0 else { return }
         let left = outstanding.wrappingSubtract(count, ordering: .acquiringAndReleasing).newValue
         precondition(left >= 0, "more URLs were dealt with than found")
@@ -156,7 +135,7 @@ final class RunCoordinator: Sendable {
 
     /// Adds one unit of outstanding work for a caller that holds none, such as an operator. Returns false if
     /// the run has already ended.
-    func addOutstandingFromOutside() -> Bool {
+    fileprivate func addOutstandingFromOutside() -> Bool {
         gate.withLock { gate in
             guard gate.end == nil else { return false }
             outstanding.wrappingAdd(1, ordering: .relaxed)
@@ -184,7 +163,8 @@ final class RunCoordinator: Sendable {
     /// Sets a hook that runs when nothing is outstanding. It returns true if it has added outstanding work.
     /// Set it to nil at the end, since it may retain the lanes.
     func beforeCompletion(_ look: (@Sendable () -> Bool)?) {
-        gate.withLock { $0.lastLook = look }
+        // The earlier hook may have the last reference to a hold, so it is dropped outside the lock.
+        _ = gate.withLock { exchange(&$0.lastLook, with: look) }
     }
 
     /// Counts a job or a message as active, until `ended`.
@@ -214,37 +194,6 @@ final class RunCoordinator: Sendable {
         }
         end(.drained)
     }
-
-    // MARK: Budgets
-
-    /// The result of charging a page to the page budget.
-    enum PageGrant: Sendable, Equatable {
-        case granted
-        /// Granted, and the budget is now used up.
-        case grantedLast
-        case refused
-    }
-
-    func takePage() -> PageGrant {
-        let left = pagesLeft.wrappingSubtract(1, ordering: .relaxed).newValue
-        if left > 0 { return .granted }
-        if left == 0 { return .grantedLast }
-        // Undo the decrement, so that it never wraps. Callers that see it negative are rightly refused.
-        pagesLeft.wrappingAdd(1, ordering: .relaxed)
-        return .refused
-    }
-
-    var isPageBudgetUsed: Bool { pagesLeft.load(ordering: .relaxed) <= 0 }
-
-    /// Charges received bytes to the budget. Returns false once it is used up.
-    func takeBytes(_ count: Int) -> Bool {
-        bytesLeft.wrappingSubtract(count, ordering: .relaxed).newValue > 0
-    }
-
-    /// What is left of the byte budget.
-    var remainingBytes: Int { bytesLeft.load(ordering: .relaxed) }
-
-    var isByteBudgetUsed: Bool { bytesLeft.load(ordering: .relaxed) <= 0 }
 
     // MARK: The end
 
@@ -276,39 +225,61 @@ final class RunCoordinator: Sendable {
             if let known { continuation.resume(returning: known) }
         }
     }
+}
 
-    // MARK: Seed origins, which may get a module's credentials
+/// Keeps a run from completing until it is released. Only the first release counts, and dropping the hold
+/// releases it too, so its owner can neither hang the run nor end it early.
+///
+/// Isolation: any thread. A release may complete the run and call `Feature.continueRun`, so it must not
+/// happen under a feature's lock.
+final class RunHold: Sendable {
+    private let coordinator: RunCoordinator
+    private let count: Atomic<Int>
 
-    func addStartOrigins(_ origins: Set<String>, module: Int) {
-        let hosts = origins.compactMap { origin in (try? WebURL(origin)).map { KeyLayout.hash($0.host) } }
-        gate.withLock { gate in
-            gate.startOrigins[module].formUnion(origins)
-            gate.seedHosts.formUnion(hosts)
+    /// For a caller that has work outstanding, or whose run has not begun.
+    ///
+    /// - Parameter count: The URLs that it stands for.
+    init(_ coordinator: RunCoordinator, count: Int = 1) {
+        self.coordinator = coordinator
+        self.count = Atomic(count)
+        coordinator.addOutstanding(count)
+    }
+
+    /// For a caller without such work, such as an operator. Nil if the run has ended.
+    init?(fromOutside coordinator: RunCoordinator) {
+        guard coordinator.addOutstandingFromOutside() else { return nil }
+        self.coordinator = coordinator
+        count = Atomic(1)
+    }
+
+    deinit {
+        // Work that a run has left unfinished stays counted, or its shard would seem idle.
+        if count.load(ordering: .relaxed) > 0, !coordinator.hasEnded { release() }
+    }
+
+    func release() { coordinator.removeOutstanding(count.exchange(0, ordering: .acquiringAndReleasing)) }
+}
+
+/// Keeps a run's outstanding work in step with a count that something else maintains.
+///
+/// Isolation: any thread. A decrease may complete the run, as the release of a `RunHold` does.
+final class WorkGauge: Sendable {
+    private let coordinator: RunCoordinator
+    private let value: Atomic<Int> = Atomic(0)
+
+    init(_ coordinator: RunCoordinator) { self.coordinator = coordinator }
+
+    /// For a count that only one thread changes.
+    func set(_ count: Int) { change(by: count - value.load(ordering: .relaxed)) }
+
+    /// Report an increase before another thread can settle the new work.
+    func change(by difference: Int) {
+        guard difference != 0 else { return }
+        value.wrappingAdd(difference, ordering: .relaxed)
+        if difference > 0 {
+            coordinator.addOutstanding(difference)
+        } else {
+            coordinator.removeOutstanding(-difference)
         }
-    }
-
-    func isSeedHost(_ host: Substring) -> Bool {
-        if seedIndexes.contains(where: { $0?.contains(host: host) == true }) { return true }
-        if addedSeeds.contains(where: { $0.contains(host: host) }) { return true }
-        let key = KeyLayout.hash(host)
-        return gate.withLock { $0.seedHosts.contains(key) }
-    }
-
-    func isStartOrigin(_ origin: String, module: Int) -> Bool {
-        seedIndexes[module]?.contains(origin: origin) == true
-            || addedSeeds.contains(module: module) { $0.contains(origin: origin) }
-            || gate.withLock { $0.startOrigins[module].contains(origin) }
-    }
-
-    func startsOnlyOverHTTP(module: Int) -> Bool {
-        gate.withLock { gate in
-            !gate.startOrigins[module].isEmpty
-                && gate.startOrigins[module].allSatisfy { $0.hasPrefix("http:") }
-        }
-    }
-
-    /// True for the first caller only. A run that resumes with a list can have two start inputs.
-    func claimSeedFeed(module: Int) -> Bool {
-        gate.withLock { $0.seedFeeds.insert(module).inserted }
     }
 }

@@ -62,7 +62,7 @@ struct RunHandle: Sendable {
         }
         defer { hold.release() }
         let workflows = WorkflowDriver(lanes: lanes, context: context)
-        return try await durable.requeue(ids) { workflows.begin($0.map { ($0.0, $0.1) }) }
+        return try await durable.requeues.requeue(ids) { workflows.begin($0.map { ($0.0, $0.1) }) }
     }
 
     /// As `StoredRun.retryFailed`.
@@ -72,7 +72,7 @@ struct RunHandle: Sendable {
         }
         defer { hold.release() }
         let letters = try durable.frontier.letters.transientIDs()
-        return try await durable.retryFailed() + (try await requeue(letters)?.done.count ?? 0)
+        return try await durable.requeues.retryFailed() + (try await requeue(letters)?.done.count ?? 0)
     }
 
     func removeDeadLetters(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange? {

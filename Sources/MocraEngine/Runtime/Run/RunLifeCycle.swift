@@ -27,8 +27,8 @@ protocol RunLifeCycle: Sendable {
     func remoteShards(_ opening: RunOpening, _ writer: StoreWriter) throws(StoreError) -> RemoteShards?
     func makeCalls(_ plan: RunPlan) -> ShardCalls?
     func preProcess(_ context: RunContext) async throws(EngineError)
-    /// Called once the stored work is dispatched. Takes over the unit of outstanding work held for that.
-    func resumed(_ context: RunContext)
+    /// Called once the stored work is dispatched. The run stays open unless it releases `hold`.
+    func resumed(_ context: RunContext, _ hold: RunHold)
 
     // MARK: Limits
 
@@ -90,7 +90,7 @@ struct StandaloneLifeCycle: RunLifeCycle {
         if let error = await hooks(context).preProcess() { throw error }
     }
 
-    func resumed(_ context: RunContext) { context.coordinator.removeOutstanding(1) }
+    func resumed(_ context: RunContext, _ hold: RunHold) { hold.release() }
 
     func loops(laneCount: Int, _ configuration: EngineConfiguration) -> (count: Int, share: LoopShare) {
         (laneCount, .whole)

@@ -35,7 +35,7 @@ final class RunPoliteness: Sendable {
         robotsCache: RobotsCache.Client, state: RunState?
     ) {
         let (politeness, restartedAt) = (configuration.politeness, state?.hostsLeftAt)
-        let productToken = RunContext.productToken(of: configuration.download.effectiveUserAgent)
+        let productToken = RunPoliteness.productToken(of: configuration.download.effectiveUserAgent)
         self.productToken = productToken
         pageRobots = modules.map { module in
             PageRobotsPolicy(
@@ -86,6 +86,12 @@ final class RunPoliteness: Sendable {
             return nil
         }
         return DomainWeights(ranks: ranks, isOpen: isOpen)
+    }
+
+    /// The name that robots.txt groups match: `mocra` in `mocra/0.1.0 (+https://example.org)`.
+    static func productToken(of userAgent: String) -> String {
+        let token = userAgent.prefix { $0 != "/" && $0 != " " && $0 != "(" }
+        return token.isEmpty ? DownloadConfiguration.productToken : String(token)
     }
 
     /// Whether robots.txt applies to a module's requests.

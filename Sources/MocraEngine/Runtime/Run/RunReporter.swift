@@ -5,6 +5,7 @@ struct RunReporter: Sendable {
     let lanes: [CrawlLane]
     let context: RunContext
     let features: [any Feature]
+    let lists: ListWatch?
     let startedAt: LoopInstant
 
     func progress() async -> RunProgress {
@@ -24,11 +25,12 @@ struct RunReporter: Sendable {
             let incomplete = durable.outbox.records?.warnings(progress.counters) ?? []
             progress.counters.warnings.add(contentsOf: incomplete)
         }
-        progress.counters.warnings.add(contentsOf: context.fetchRouter.warnings)
-        if let warning = context.storeStalls.warning { progress.counters.warnings.add(warning) }
+        progress.counters.warnings.add(contentsOf: context.network.router.warnings)
+        if let warning = context.telemetry.storeStalls.warning { progress.counters.warnings.add(warning) }
         context.durable?.intake?.tell(&progress)
+        lists?.report(to: &progress)
         for feature in features { feature.report(to: &progress) }
-        for case let source as any WarningSource in context.sinks {
+        for case let source as any WarningSource in context.outputs.sinks {
             progress.counters.warnings.add(contentsOf: source.warnings)
         }
         if let warning = CrawlWarning.outOfScope(progress.outOfScope, count: progress.skips[.scope] ?? 0) {
@@ -40,7 +42,7 @@ struct RunReporter: Sendable {
         }
         // Of a run's shards, only the home shard reads the seeds.
         if (context.lifeCycle as? ShardLifeCycle)?.part.shards.isHome != false {
-            progress.seedsUnread = await context.coordinator.seedProgress.unreadCount(
+            progress.seedsUnread = await context.seeds.progress.unreadCount(
                 of: context.modules, durable: context.durable)
         }
         progress.missingFields = context.telemetry.fieldWatch.report()
@@ -92,7 +94,7 @@ struct RunReporter: Sendable {
             }
         case .completed:
             let hasPagesLeft = progress.skips[.budget, default: 0] > 0 || progress.seedsUnread > 0
-            if context.coordinator.isPageBudgetUsed, hasPagesLeft { return .limited(.maxPages) }
+            if context.budgets.isPageBudgetUsed, hasPagesLeft { return .limited(.maxPages) }
             if context.errorWatch.holdsAny { return .limited(.moduleMaxErrors) }
             if context.durable?.frontier.absent.isEmpty == false { return .suspended }
             return progress.suspended > 0 ? .suspended : .completed

@@ -8,10 +8,12 @@ struct RunResumption: Sendable {
     let state: RunState
     let lanes: [CrawlLane]
     let context: RunContext
+    /// Keeps the run open until the stored work is dispatched.
+    let hold: RunHold
 
     private var queued: Int { state.ledger.queued - state.opening.absent.queued }
 
-    /// Dispatches the stored work. The caller must have counted one unit of outstanding work for this.
+    /// Dispatches the stored work.
     func begin() {
         if context.plan.movedOverrides != nil { RunHandle(lanes: lanes, context: context).apply([:]) }
         if let inputs = state.firstInputs { return open { () throws(StoreError) in try start(inputs) } }
@@ -29,21 +31,17 @@ struct RunResumption: Sendable {
 
     /// Reads what an earlier process left, and returns its step inputs.
     private func restore() throws(StoreError) -> [(place: StoredStepInput.Position, task: StoredStepInput)] {
-        let (opening, coordinator) = (state.opening, context.coordinator)
+        let opening = state.opening
         for (index, module) in context.modules.enumerated() where !module.nodes.isEmpty {
-            coordinator.addStartOrigins(try state.frontier.origins(module: index), module: index)
+            context.seeds.addStartOrigins(try state.frontier.origins(module: index), module: index)
         }
         var items: [(sequence: UInt64, items: ItemBatch)] = []
         try opening.forEachItem { items.append(($0, $1)) }
         if context.lifeCycle.isReplicated { try context.durable?.outbox.marks.load(from: opening.store) }
         context.durable?.outbox.restore(items)
         let held = try state.frontier.held().get()
-        context.storage.suspensions.began(Array(held.values))
-        if context.waitsForDecisions {
-            // Nobody can decide on an input whose step is gone.
-            coordinator.addOutstanding(
-                held.values.count { state.frontier.modules.isRegistered($0.task.node) })
-        }
+        let undecidable = held.values.count { !state.frontier.modules.isRegistered($0.task.node) }
+        context.storage.suspensions.began(Array(held.values), undecidable: undecidable)
         // A shard skips the count: it would lengthen the handover, and the journal's checksums already cover
         // the rows.
         if queued <= Self.rowsCountedMax, !context.lifeCycle.isReplicated {
@@ -57,19 +55,18 @@ struct RunResumption: Sendable {
     private func start(_ tasks: [(place: StoredStepInput.Position, task: StoredStepInput)]) throws(StoreError)
     {
         let coordinator = context.coordinator
-        let count = queued - state.heldCount + tasks.count
-        coordinator.addOutstanding(count)
-        if coordinator.isByteBudgetUsed, count > 0 {
+        let urlCount = queued - state.heldCount
+        context.durable?.partitions.queuedURLs.change(by: urlCount)
+        if context.budgets.isByteBudgetUsed, urlCount + tasks.count > 0 {
             _ = coordinator.noteStop(.maxBytes)
             for lane in lanes { lane.requestStop() }
             return
         }
         for lane in lanes where queued > 0 {
-            coordinator.addOutstanding(1)
-            lane.post(.frontier(.resumed(hasHeldHosts: state.heldCount > 0)))
+            lane.post(.frontier(.resumed(hasHeldHosts: state.heldCount > 0, RunHold(coordinator))))
         }
         for (place, task) in tasks { try restore(task, at: place) }
-        context.lifeCycle.resumed(context)
+        context.lifeCycle.resumed(context, hold)
     }
 
     private func restore(_ task: StoredStepInput, at place: StoredStepInput.Position) throws(StoreError) {

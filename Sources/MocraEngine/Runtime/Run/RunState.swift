@@ -42,13 +42,12 @@ struct RunState: Sendable {
         return LoopInstant(nanoseconds: now - min(now, UInt64(restedMs) * 1_000_000))
     }
 
-    func durableRun(
-        _ sinks: [any Sink], _ routing: SinkRouting, _ tracer: (any StageTracer)?,
-        _ coordinator: RunCoordinator
-    ) -> DurableRun {
+    func durableRun(_ plan: RunPlan, _ tracer: (any StageTracer)?, _ coordinator: RunCoordinator)
+        -> DurableRun
+    {
         let outbox = Outbox(
-            sinks, of: opening.run, writer: writer, from: opening.outbox,
-            openedAt: opening.counts.outboxSequence, names: names, routing: routing, tracer: tracer,
+            plan.itemSinks, of: opening.run, writer: writer, from: opening.outbox,
+            openedAt: opening.counts.outboxSequence, names: names, routing: plan.routing, tracer: tracer,
             records: outputs)
         return DurableRun(partitions, outbox: outbox, intake: intake, coordinator: coordinator)
     }

@@ -10,9 +10,8 @@ struct WorkflowDriver: Sendable {
     /// The joins and steps that start when nothing else is left.
     var rest: IdleSteps { IdleSteps(context.modules) { context.steps.number(module: $0, node: $1) } }
 
-    /// Counts inputs as outstanding, and sends them to their lanes.
+    /// Sends inputs to their lanes. The caller has work outstanding.
     func begin(_ tasks: [(StoredStepInput, StoredStepInput.Position?)]) {
-        context.coordinator.addOutstanding(tasks.count)
         for (task, place) in tasks {
             do {
                 let input = try StepInput(task, at: place, context)
@@ -49,12 +48,12 @@ struct WorkflowDriver: Sendable {
             case .persistent(let durable, _):
                 if isEmpty.exchange(false, ordering: .relaxed) { return continuesPass() }
                 if rest.isEmpty, durable.suspensions.waiting == 0 { return continuesPass() }
-                context.coordinator.addOutstanding(1)
-                durable.takeRest(rest) { tasks in
+                let hold = RunHold(context.coordinator)
+                durable.steps.takeRest(rest) { tasks in
                     isEmpty.store(tasks.isEmpty, ordering: .relaxed)
                     begin(tasks.map { ($0.0, $0.1) })
                     // If nothing began, this repeats the check, which then finds `isEmpty`.
-                    context.coordinator.removeOutstanding(1)
+                    hold.release()
                     isEmpty.store(false, ordering: .relaxed)
                 }
                 return true
@@ -70,7 +69,7 @@ struct WorkflowDriver: Sendable {
         do throws(StoreError) {
             switch context.storage {
             case .inMemory(let workflow): held = workflow.held()
-            case .persistent(let durable, _): held = try await durable.held()
+            case .persistent(let durable, _): held = try await durable.steps.held()
             }
         } catch {
             context.coordinator.end(.failed(.store(error)))
@@ -102,9 +101,6 @@ struct WorkflowDriver: Sendable {
             _ release: HeldRelease?, _ tasks: [(StoredStepInput, StoredStepInput.Position?)]
         ) {
             begin(tasks)
-            if let release, context.waitsForDecisions {
-                context.coordinator.removeOutstanding(release.tasks.count + release.rejected)
-            }
             hold.release()
             then(release?.isFound ?? false)
         }
@@ -113,7 +109,7 @@ struct WorkflowDriver: Sendable {
             let release = workflow.release(choice)
             finish(release, release.tasks.map { ($0, nil) })
         case .persistent(let durable, _):
-            durable.release(choice) { release, tasks in finish(release, tasks.map { ($0.0, $0.1) }) }
+            durable.steps.release(choice) { release, tasks in finish(release, tasks.map { ($0.0, $0.1) }) }
         }
     }
 }

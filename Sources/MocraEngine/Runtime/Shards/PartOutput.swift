@@ -40,7 +40,7 @@ package final class PartOutput: Sendable {
             var payload = request
             payload.place = nil
             candidate.payload = payload
-            FrontierStore.frontierRow(candidate, RequestTries(), notBefore: nil, modules).write(to: &row)
+            modules.row(of: candidate).write(to: &row)
         }
         return OutputPage(
             number: place.key.sequence, node: node, url: attempt.url.href, status: attempt.record.status,

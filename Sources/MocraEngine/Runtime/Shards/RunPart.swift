@@ -59,6 +59,7 @@ package final class RunPart: Sendable {
 
     private struct Live {
         let coordinator: RunCoordinator
+        let budgets: RunBudgets
         let outbox: ShardOutbox
         let allowance: PageAllowance?
         let bytesMax: Int?
@@ -115,17 +116,18 @@ package final class RunPart: Sendable {
         guard let live = live.withLock({ $0 }) else { return nil }
         return Spending(
             pages: live.allowance?.usage,
-            bytes: live.bytesMax.map { $0 - live.coordinator.remainingBytes } ?? 0,
+            bytes: live.bytesMax.map { $0 - live.budgets.remainingBytes } ?? 0,
             isActive: live.coordinator.isActive)
     }
 
     /// Identifies the entries of its block lists. Nil without any list, and as long as `spending` is nil.
     package var blockDigest: UInt64? { live.withLock { $0 }?.blockLists?.digest }
 
-    /// Takes over the unit of outstanding work that stood for the resume, which keeps the engine open.
+    /// From now on, an idle engine has one unit of outstanding work: the hold of its start.
     func resumed(_ context: RunContext, _ outbox: ShardOutbox, bytesMax: Int?) {
         let state = Live(
-            coordinator: context.coordinator, outbox: outbox, allowance: context.allowance,
+            coordinator: context.coordinator, budgets: context.budgets, outbox: outbox,
+            allowance: context.shard.allowance,
             bytesMax: bytesMax,
             blockLists: context.plan.blockLists)
         live.withLock { $0 = state }

@@ -8,13 +8,13 @@ struct ShardClient: Sendable {
 
     /// Asks the run's home shard for a decision. Nil if this lane stops first.
     func callHome(_ request: ShardCalls.Call, on lane: isolated CrawlLane) async -> ShardCalls.Reply? {
-        guard let home = context.shardCalls?.shards.home else { return nil }
+        guard let home = context.shard.calls?.shards.home else { return nil }
         return await call(home, request, timeoutMs: Self.decisionTimeoutMs, on: lane)
     }
 
     /// The shard that must send a request, unless it is this one.
     func otherShard(for url: WebURL) -> Int? {
-        guard let shards = context.shardCalls?.shards else { return nil }
+        guard let shards = context.shard.calls?.shards else { return nil }
         let shard = ShardMap.shard(ofHost: url.host, count: shards.count)
         return shard == shards.own ? nil : shard
     }
@@ -75,7 +75,7 @@ struct ShardClient: Sendable {
     private func call(_ shard: Int, _ call: ShardCalls.Call, timeoutMs: Int, on lane: isolated CrawlLane)
         async -> ShardCalls.Reply?
     {
-        while !lane.isStopping, let shared = context.shardCalls {
+        while !lane.isStopping, let shared = context.shard.calls {
             lane.preconditionIsolated()
             if let reply = await shared.call(shard, call, timeoutMs: timeoutMs) { return reply }
             await Self.pauseBetweenCalls()

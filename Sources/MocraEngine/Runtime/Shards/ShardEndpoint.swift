@@ -21,11 +21,11 @@ struct ShardEndpoint: Sendable {
     }
 
     func setPageCeiling(_ ceiling: Int) {
-        if context.allowance?.setCeiling(ceiling) == true { lane.resume() }
+        if context.shard.allowance?.setCeiling(ceiling) == true { lane.resume() }
     }
 
     func respond(to request: [UInt8]) async -> [UInt8]? {
-        await context.shardCalls?.respond(to: request) { await lane.shards.fetchForOtherShard($0, on: lane) }
+        await context.shard.calls?.respond(to: request) { await lane.shards.fetchForOtherShard($0, on: lane) }
     }
 
     func exportRobots() -> [UInt8]? {
@@ -58,7 +58,7 @@ struct ShardEndpoint: Sendable {
         guard !context.storage.isPaused, let hold = RunHold(fromOutside: coordinator) else { return false }
         defer { hold.release() }
         for case (_, .origins(let origins, let module)) in messages {
-            coordinator.addStartOrigins(Set(origins), module: module)
+            context.seeds.addStartOrigins(Set(origins), module: module)
         }
         for index in messages.indices {
             guard case .work(let links, let steps, let log, let areKeysChecked) = messages[index].message,
@@ -69,8 +69,7 @@ struct ShardEndpoint: Sendable {
                 areKeysChecked: areKeysChecked)
         }
         do throws(StoreError) {
-            let receiver = features.last { $0 is any ShardNoteReceiver } as? any ShardNoteReceiver
-            let started = try await durable.receive(messages, from: batch.sender, notes: receiver)
+            let started = try await commit(messages, from: batch.sender)
             workflows.begin(started.map { ($0.task, $0.place) })
             return true
         } catch {
@@ -79,12 +78,32 @@ struct ShardEndpoint: Sendable {
         }
     }
 
+    /// Returns the step inputs that the messages start.
+    private func commit(_ messages: [(sequence: UInt64, message: ShardMessage)], from sender: Int)
+        async throws(StoreError) -> [(task: StoredStepInput, place: StoredStepInput.Position)]
+    {
+        let receiver = features.last { $0 is any ShardNoteReceiver } as? any ShardNoteReceiver
+        return try await durable.commit {
+            frontier, batch, transaction throws(StoreError) -> (@Sendable () -> Void)? in
+            transaction.admission = try frontier.receive(messages, from: sender, &batch)
+            let notes = transaction.admission.notes
+            guard !notes.isEmpty else { return nil }
+            guard let receiver else {
+                throw .corrupt(
+                    path: frontier.store.path, reason: "no feature takes the notes of shard \(sender)")
+            }
+            return try receiver.apply(notes, &batch, &transaction.effects)
+        } written: {
+            $0?()
+        }.admission.started
+    }
+
     func startRemainingSteps() async {
         let rest = workflows.rest.without(context.errorWatch.heldModules)
         guard !rest.isEmpty || durable.suspensions.waiting > 0 else { return }
         // The part is busy until the result is committed. A failed commit ends the engine instead.
         let hold = RunHold(context.coordinator)
-        durable.takeRest(rest) { tasks in
+        durable.steps.takeRest(rest) { tasks in
             if !tasks.isEmpty { context.coordinator.countArrival() }
             workflows.begin(tasks.map { ($0.0, $0.1) })
             hold.release()

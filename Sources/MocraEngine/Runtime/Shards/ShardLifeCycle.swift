@@ -46,7 +46,7 @@ struct ShardLifeCycle: RunLifeCycle {
         // The run begins in its home shard, so it counts as resumed in the others.
         let hooks = context.plan.hooks(
             run: context.run, isResumed: context.politeness.restartedAt != nil || !part.shards.isHome)
-        guard let watch = context.crashWatch else {
+        guard let watch = context.shard.crashWatch else {
             if let error = await hooks.preProcess() { throw error }
             return
         }
@@ -62,7 +62,8 @@ struct ShardLifeCycle: RunLifeCycle {
         }
     }
 
-    func resumed(_ context: RunContext) {
+    /// The hold stays, because the run's coordinator ends a shard.
+    func resumed(_ context: RunContext, _ hold: RunHold) {
         guard let outbox = context.durable?.frontier.outbox.remote?.outbox else {
             preconditionFailure("a shard without an outbox")
         }

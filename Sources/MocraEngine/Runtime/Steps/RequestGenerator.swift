@@ -7,6 +7,8 @@ import Synchronization
 final class RequestGenerator {
     private let context: RunContext
     private var inputs = StepInputQueue()
+    /// The holds of inputs that a stop has interrupted. The run must not count as completed.
+    private var interrupted: [RunHold] = []
 
     init(_ context: RunContext) { self.context = context }
 
@@ -15,7 +17,6 @@ final class RequestGenerator {
     /// Whether `next` may return an input.
     var hasNext: Bool { inputs.hasNext }
 
-    /// Queues an input that already counts as outstanding.
     func add(_ input: StepInput) {
         let isStreaming = isStreaming(input)
         if isStreaming { context.coordinator.addStreams(1) }
@@ -28,7 +29,7 @@ final class RequestGenerator {
             guard context.errorWatch.isHeld(input.moduleIndex) else { return input }
             _ = endStream(of: input)
             // A persistent run still has its row.
-            context.coordinator.removeOutstanding(1)
+            input.hold.release()
         }
         return nil
     }
@@ -58,7 +59,7 @@ final class RequestGenerator {
         do {
             let place = GenerateContext(
                 run: context.run, module: module.name, node: node.key, depth: input.depth,
-                moduleCache: context.cache)
+                moduleCache: context.plan.cache)
             var requests: [Request]
             let identity = input.lineage.applied(to: module.stepIdentities[input.nodeIndex])
             var lineages = RequestLineages(parent: identity)
@@ -85,24 +86,28 @@ final class RequestGenerator {
             guard lane.endCall() else { return }
             if lane.isAborted { return }
             if let seeds = module.taskRules.streamedSeeds, isOwnStart(input),
-                context.coordinator.claimSeedFeed(module: input.moduleIndex)
+                context.seeds.claimSeedFeed(module: input.moduleIndex)
             {
                 guard await enqueue(requests, of: input, lineages, isLast: false, on: lane),
                     await enqueue(seeds, of: input, lineages, on: lane)
-                else { return }
+                else { return interrupted.append(input.hold) }
                 requests = []
             }
-            guard await enqueue(requests, of: input, lineages, isLast: true, on: lane) else { return }
+            guard await enqueue(requests, of: input, lineages, isLast: true, on: lane) else {
+                return interrupted.append(input.hold)
+            }
         } catch {
             guard lane.endCall() else { return }
             // The error may be the step's reaction to its cancellation. A persistent run still has the input.
-            if lane.isClosing || error is CancellationError && context.coordinator.isRoomClosed { return }
+            if lane.isClosing || error is CancellationError && context.coordinator.isRoomClosed {
+                return interrupted.append(input.hold)
+            }
             if error is CancellationError, node.stream != nil, !isWanted(input, on: lane) {
-                return context.coordinator.removeOutstanding(1)
+                return input.hold.release()
             }
             return inputFailed(input, .generate, "generate failed: \(error)", on: lane)
         }
-        context.coordinator.removeOutstanding(1)
+        input.hold.release()
     }
 
     /// Queues a batch of a streaming step's requests, and returns once the frontier has capacity for more.
@@ -153,7 +158,7 @@ final class RequestGenerator {
         _ seeds: StreamedSeeds, of input: StepInput, _ lineages: RequestLineages, on lane: isolated CrawlLane
     ) async -> Bool {
         let module = context.modules[input.moduleIndex]
-        let feed = lane.commitPath.makeSeedFeed(seeds, of: module)
+        let feed = SeedFeed(seeds, of: module, progress: context.seeds.progress, durable: context.durable)
         // Another worker takes this one's place.
         lane.workers.streamingCount += 1
         defer { lane.workers.streamingCount -= 1 }
@@ -167,7 +172,7 @@ final class RequestGenerator {
                 }
                 if lane.isStopping { return false }
                 guard isWanted(input, on: lane) else {
-                    context.coordinator.removeOutstanding(1)
+                    input.hold.release()
                     return false
                 }
                 guard !requests.isEmpty else { continue }
@@ -188,7 +193,7 @@ final class RequestGenerator {
 
     /// Whether requests of an input may still be fetched in this process.
     private func isWanted(_ input: StepInput, on lane: isolated CrawlLane) -> Bool {
-        let isRefused = lane.policy.pageBudget == .filtersRest && context.coordinator.isPageBudgetUsed
+        let isRefused = lane.policy.pageBudget == .filtersRest && context.budgets.isPageBudgetUsed
         return !isRefused && !context.errorWatch.isHeld(input.moduleIndex)
     }
 
@@ -217,7 +222,7 @@ final class RequestGenerator {
         on lane: isolated CrawlLane
     ) async -> Bool {
         let origins = startOrigins(of: requests, input)
-        if !origins.isEmpty { context.coordinator.addStartOrigins(origins, module: input.moduleIndex) }
+        if !origins.isEmpty { context.seeds.addStartOrigins(origins, module: input.moduleIndex) }
         return await lane.commitPath.enqueue(
             requests, of: input, lineages, origins: origins, isLast: isLast, on: lane)
     }
@@ -246,13 +251,14 @@ final class RequestGenerator {
         }
         lane.statistics.note(url: url, kind: kind.rawValue, message)
         lane.commitPath.fail(input, kind, message, on: lane)
+        input.hold.release()
     }
 
     /// Sets the crash mark and starts the deadline, before the calling worker passes an input to its module.
     private func beginCall(_ input: StepInput, on lane: isolated CrawlLane) async {
         var slot: Int?
         if let task = input.task, context.modules[input.moduleIndex].external == nil {
-            slot = await lane.commitPath.mark(.task(task.sequence), deaths: input.deaths, on: lane)
+            slot = await lane.store?.marks.set(.task(task.sequence), deaths: input.deaths)
         }
         lane.deadlines.begin(.input(input, mark: slot))
     }

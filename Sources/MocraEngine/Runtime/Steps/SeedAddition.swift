@@ -23,7 +23,7 @@ struct SeedAddition {
         else { return false }
         defer { hold.release() }
         // Credentials come first, since a link may lead to a seed as soon as its host is in scope.
-        context.coordinator.addedSeeds.replace(with: indexes)
+        context.seeds.added.replace(with: indexes)
         scope.added.replace(with: indexes)
         var offset = 0
         while !isEnding {
@@ -49,7 +49,7 @@ struct SeedAddition {
         let candidates = CandidateBuilder(context, filtersOnlyLane: nil)
             .candidates(requests, from: RequestSource(module: 0, node: 0), nil, seen: &filter)
         do throws(StoreError) {
-            let admission = try await durable.add(
+            let admission = try await durable.requeues.add(
                 lane.frontier.admission.withRefusals(candidates.found), known: candidates.known,
                 isAgain: false)
             for (seed, reason) in admission.refusedStarts {

@@ -8,7 +8,7 @@ final class SeedProgress: Sendable {
     func save(_ checkpoint: SeedCheckpoint, of file: SeedFile, module: CompiledModule, durable: DurableRun?) {
         let key = SeedCheckpoint.key(of: file.record, module: module)
         checkpoints.withLock { $0[key] = checkpoint }
-        durable?.submit(host: nil) { _, batch in batch.put(.meta, key, checkpoint.encoded) }
+        durable?.write(host: nil) { $0.put(.meta, key, checkpoint.encoded) }
     }
 
     /// How far the run has read a seed file. The start of the file if it has not read any of it.

@@ -2,6 +2,8 @@ import MocraFastPath
 
 /// An input for a workflow step, which turns it into requests.
 struct StepInput: Sendable {
+    /// Shared by the input's copies, and released when the input is done or given up.
+    let hold: RunHold
     var moduleIndex: Int
     var nodeIndex: Int
     var value: any Codable & Sendable
@@ -22,13 +24,13 @@ struct StepInput: Sendable {
 }
 
 extension StepInput {
-    /// Decodes a stored input.
+    /// Decodes a stored input. The caller has work outstanding.
     ///
     /// Errors: the decoder's.
     init(_ task: StoredStepInput, at place: StoredStepInput.Position?, _ context: RunContext) throws {
         let (module, node) = context.steps.position(task.node)
         self.init(
-            moduleIndex: module, nodeIndex: node,
+            hold: RunHold(context.coordinator), moduleIndex: module, nodeIndex: node,
             value: try context.modules[module].nodes[node].decode(task.input), depth: task.depth,
             parent: task.parent, laps: task.laps, task: place, deaths: task.deaths)
         if let lineage = task.lineage {

@@ -24,6 +24,7 @@ final class StepRouter: Sendable {
     private let modules: [CompiledModule]
     private let steps: StepNumbering
     private let events: EventBus
+    private let coordinator: RunCoordinator
     private let encodesInputs: Bool
 
     /// - Parameter encodesInputs: Whether every input is encoded for a store. Those that wait for approval
@@ -32,6 +33,7 @@ final class StepRouter: Sendable {
         modules = context.modules
         steps = context.steps
         events = context.telemetry.events
+        coordinator = context.coordinator
         self.encodesInputs = encodesInputs
     }
 
@@ -120,7 +122,8 @@ final class StepRouter: Sendable {
             return routed.followers.append(follower(target, of: entry))
         }
         var input = StepInput(
-            moduleIndex: pending.moduleIndex, nodeIndex: target, value: dispatch.input,
+            hold: RunHold(coordinator), moduleIndex: pending.moduleIndex, nodeIndex: target,
+            value: dispatch.input,
             depth: entry.depth + 1, parent: pending.request.url, laps: laps, lineage: lineage)
         if encodesInputs || dispatch.approval != nil {
             var task = StoredStepInput(

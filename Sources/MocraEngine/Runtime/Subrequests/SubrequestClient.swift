@@ -84,7 +84,7 @@ final class SubrequestClient {
         // The task may have inherited the number of a worker, whose module deadline is not its own.
         let answer = try await LaneWorker.$number.withValue(-1) { await transmit(subrequest, on: lane) }.get()
         if subrequest.kind == .navigation { lane.frontier.noteNavigation(to: url, at: .now()) }
-        if !lane.context.coordinator.takeBytes(answer.wireBytes) { lane.stopRun(.maxBytes) }
+        if !lane.context.budgets.takeBytes(answer.wireBytes) { lane.stopRun(.maxBytes) }
         if let waitMs = RetryAfter.waitMs(
             status: answer.status, CacheRules.value("retry-after", answer.headers))
         {
@@ -108,7 +108,7 @@ final class SubrequestClient {
         do throws(FetchError) {
             guard subrequest.kind != .downloader else {
                 if let fence = context.fence { request.maySend = { fence.holdsLease() } }
-                let download = try await context.fetchRouter.send(
+                let download = try await context.network.router.send(
                     request, for: page, of: module, on: lane.lane, requested: nil
                 ) {}
                 return .success(download.owned())

@@ -47,7 +47,7 @@ final class SubrequestRobots {
         next.recorder = nil
         while true {
             guard !lane.isClosing else { throw .cancellation }
-            next.request = lane.robots.fetchRequest(ticket.url, on: lane)
+            next.request = lane.robots.fetchRequest(ticket.url, &lane.frontier)
             next.request.proxy = subrequest.request.proxy
             let download: Download
             do throws(FetchError) {
@@ -57,7 +57,7 @@ final class SubrequestRobots {
                 return (.failed(FetchFailure(error)), Self.failureMs)
             }
             let lifetimeMs = RobotsMemory.lifetimeMs(
-                freshMs: lane.robots.freshMs(download), ttlMs: lane.context.limits.frontier.robotsTtlMs)
+                freshMs: RobotsFetcher.freshMs(download), ttlMs: lane.context.limits.frontier.robotsTtlMs)
             switch machine.step(ticket, lane.robots.answer(download, ticket.url), random: 0) {
             case .readRules: return (.rules(lane.robots.readRules(download)), lifetimeMs)
             case .allowAll: return (.allowAll, lifetimeMs)

@@ -4,15 +4,15 @@ import MocraFastPath
 ///
 /// Isolation: the lane that owns it.
 final class ExternalAttemptStage: FetchStage, SendStage {
-    private let context: RunContext
+    private let context: FeatureContext
     private var proxies = PageNotes<FetchProxy>()
 
-    init(_ context: RunContext) { self.context = context }
+    init(_ context: FeatureContext) { self.context = context }
 
     func prepare(_ attempt: Attempt) -> StageResult {
         guard let step = context.modules[attempt.module].external else { return .next }
         if let failure = CallbackFailure(storedIn: attempt.page) {
-            if step.toleratesExceptions { context.errorWatch.succeeded(module: attempt.module) }
+            if step.toleratesExceptions { context.succeeded(module: attempt.module) }
             return .end(.deadLetter(.parse, failure.description))
         }
         if attempt.entry.retries > 0 {
@@ -35,7 +35,7 @@ final class ExternalAttemptStage: FetchStage, SendStage {
     func send(_ request: inout FetchRequest, for attempt: Attempt?) {
         guard let attempt, let step = context.modules[attempt.module].external else { return }
         if let proxy = proxies[attempt.id] { request.proxy = .through(proxy) }
-        step.credentials.reportWithheld(from: attempt.page, context.coordinator, to: &attempt.gaps)
+        step.credentials.reportWithheld(from: attempt.page, context.seeds, to: &attempt.gaps)
     }
 
     private func storeCookies(_ attempt: Attempt, _ step: any ExternalNode) {

@@ -3,12 +3,12 @@ import Synchronization
 
 /// Opens and closes the `ExternalNode`s of a run.
 final class ExternalSteps: Feature {
-    private let context: RunContext
+    private let context: FeatureContext
     private let steps: [any ExternalNode]
     private let warnings = Mutex<[CrawlWarning]>([])
     private let services = Mutex<[ExternalRunServices]>([])
 
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         steps = context.modules.compactMap(\.external)
         guard !steps.isEmpty else { return nil }
         self.context = context
@@ -23,14 +23,14 @@ final class ExternalSteps: Feature {
         pipeline.verdict.append(stage)
     }
 
-    func start(_ lanes: [CrawlLane], _ context: RunContext) {
+    func start(_ run: RunServices) {
         let configuration = context.plan.configuration
-        let isStandalone = !context.lifeCycle.isReplicated && !context.plan.isStanding
+        let isStandalone = !context.isShard && !context.plan.isStanding
         let folder = configuration.node.dataDirectory + "/" + ExternalRun.folderName
-        let keepsFiles = isStandalone && context.durable != nil && DataKeys.key(for: folder) == nil
+        let keepsFiles = isStandalone && context.store != nil && DataKeys.key(for: folder) == nil
         for (index, module) in context.modules.enumerated() {
             guard let step = module.external else { continue }
-            let own = ExternalRunServices(module: index, lane: lanes[0])
+            let own = run.external(module: index)
             services.withLock { $0.append(own) }
             step.open(
                 ExternalRun(
@@ -43,7 +43,7 @@ final class ExternalSteps: Feature {
 
     func stop() async {
         let ending: ExternalRun.Ending =
-            switch await context.coordinator.waitForEnd() {
+            switch await context.end() {
             case .completed: .finished
             case .drained: .shutdown
             case .cancelled, .failed: .cancelled
@@ -76,11 +76,11 @@ private final class ExternalStage: ResponseStage, VerdictStage {
     /// A `meta` refresh counts only within this many bytes, which saves parsing every page.
     private static let headBytes: Int = 4_096
 
-    private let context: RunContext
+    private let context: FeatureContext
     private let capacity: Int
     private var waiting: Set<RequestID> = []
 
-    init(_ context: RunContext) {
+    init(_ context: FeatureContext) {
         self.context = context
         capacity = context.modules.reduce(0) { $0 + ($1.external?.capacity ?? 0) }
     }
@@ -92,7 +92,7 @@ private final class ExternalStage: ResponseStage, VerdictStage {
         case .redirect where step.takes(status: response.status, of: request):
             attempt.decision = .status(isDeadLetter: false)
         case .parse where Self.mayRefresh(response) && !step.takesRefresh(of: request):
-            PageRefresh.follow(response, attempt, redirectsMax: context.classifier.maxRedirects)
+            PageRefresh.follow(response, attempt, redirectsMax: context.retries.classifier.maxRedirects)
         case .status(isDeadLetter: true) where response.status == 429 || response.status == 503:
             if step.takes(status: response.status, of: request) || step.handlesFailure(of: request) {
                 attempt.decision = .status(isDeadLetter: false)

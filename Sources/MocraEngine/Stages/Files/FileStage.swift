@@ -1,9 +1,9 @@
 /// Streams the bodies that a step saves to their files, and converts the documents that it reads.
 final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
-    private let context: RunContext
+    private let context: FeatureContext
     private let usage: UsageGate?
 
-    init?(_ context: RunContext, _ usage: UsageGate?) {
+    init?(_ context: FeatureContext, _ usage: UsageGate?) {
         guard context.hasStep(where: { $0.saving != nil || $0.readsPDFs }) else { return nil }
         (self.context, self.usage) = (context, usage)
     }
@@ -18,14 +18,14 @@ final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
         guard let rules = attempt.rules, let saving = rules.saving(for: context.account),
             rules.savesBeyondScope || attempt.isInScope
         else { return .next }
-        let coordinator = context.coordinator
         attempt.saver = BodySaver(
             saving, keepsBodies: rules.readsSavedBodies || context.plan.recordsResponses,
             context.limits.fetch,
             fileBytesMax: context.plan.configuration.download.maxFileSizeBytes,
-            mayStream: usage?.streamingRule(for: attempt), patience: context.patience,
+            mayStream: usage?.streamingRule(for: attempt), patience: context.outputs.patience,
             delayMs: attempt.host.update { $0.politeness.distanceMs },
-            isOvertime: { coordinator.stopCause == .maxTime }, fail: { coordinator.end(.failed(.sink($0))) })
+            isOvertime: { [context] in context.stopCause == .maxTime },
+            fail: { [context] in context.fail(.sink($0)) })
         return .next
     }
 
@@ -39,7 +39,7 @@ final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
         if converts(attempt) { await response.convertDocument() }
         guard let saving = pendingUpload(of: response, attempt) else { return nil }
         do throws(OutputFailure) {
-            let file = try await saving.file(of: response, patience: context.patience)
+            let file = try await saving.file(of: response, patience: context.outputs.patience)
             response.noteSavedCopy(file)
             return nil
         } catch {

@@ -4,7 +4,7 @@ import MocraFastPath
 final class LostDirectories: Feature {
     private let watches: [DirectoryWatch]
 
-    init?(_ context: RunContext, _ options: RunOptions) {
+    init?(_ context: FeatureContext, _ options: RunOptions) {
         let saved: [String] = context.modules.flatMap(\.nodes).compactMap { $0.rules?.saving?.directory }
         let directories = Set<String>(saved + options.outputDirectories)
         guard !directories.isEmpty else { return nil }

@@ -7,7 +7,7 @@ final class Forms: Feature {
     private let flow: SearchFlow
     private let modules: [CompiledModule]
 
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         guard !context.modules.allSatisfy(\.isSiteCrawl) else { return nil }
         ownership = context.urlRules.ownership
         modules = context.modules

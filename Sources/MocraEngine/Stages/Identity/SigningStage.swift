@@ -6,7 +6,7 @@ final class SigningStage: Feature, SendStage, ResponseStage {
     private let signer: RequestSigner
     private let unsignedCount = Atomic<Int>(0)
 
-    init?(_ context: RunContext) throws(EngineError) {
+    init?(_ context: FeatureContext) throws(EngineError) {
         let identity = context.plan.configuration.identity
         guard identity.applies(to: context.account) else { return nil }
         do throws(IdentityError) {

@@ -7,9 +7,9 @@ final class LinkCheckStage: Feature, HeaderStage, ResponseStage {
 
     /// By module.
     private let checksLinks: [Bool]
-    private let context: RunContext
+    private let context: FeatureContext
 
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         self.context = context
         checksLinks = context.modules.map(\.checksLinks)
         guard checksLinks.contains(true) else { return nil }

@@ -4,7 +4,7 @@ import MocraFastPath
 final class ListStage: Feature, HeaderStage, GiveUpStage, VerdictStage {
     private let modules: [CompiledModule]
 
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         guard context.modules.contains(where: \.isList) else { return nil }
         modules = context.modules
     }

@@ -9,7 +9,7 @@ struct LoginLookahead {
     private static let bodyBytesMax: Int = 1 << 20
 
     private let watch: LoginWatch
-    private let context: RunContext
+    private let context: FeatureContext
     private let attempt: Attempt
 
     init(_ logins: Logins, _ attempt: Attempt) {

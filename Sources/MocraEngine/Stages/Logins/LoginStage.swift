@@ -53,7 +53,7 @@ final class LoginStage: FetchStage, ResponseStage, VerdictStage {
     /// The login state of each page that can have a session.
     private var notes: PageNotes<Note> = PageNotes()
 
-    private var context: RunContext { logins.context }
+    private var context: FeatureContext { logins.context }
 
     init(_ logins: Logins) { self.logins = logins }
 
@@ -82,7 +82,7 @@ final class LoginStage: FetchStage, ResponseStage, VerdictStage {
             // Other sites and named sessions have cookies of their own.
             if request.session == nil,
                 request.has(.loginProbe)
-                    || context.coordinator.isStartOrigin(request.url.origin, module: module)
+                    || context.seeds.isStartOrigin(request.url.origin, module: module)
             {
                 attempt.isSessionReplaced = {
                     keeper.headers(module).isEmpty && keeper.isReplaced(module, number: turn.number)

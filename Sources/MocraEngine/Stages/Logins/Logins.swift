@@ -2,11 +2,11 @@ import MocraFastPath
 
 /// Signs modules in, and notices when a session has expired.
 final class Logins: Feature, HeaderStage {
-    let context: RunContext
+    let context: FeatureContext
     let keeper: LoginKeeper
     let watch: LoginWatch
 
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         watch = LoginWatch(context.modules, hasSession: context.sessions.hasSession, marks: context.marks)
         guard watch.mayWatch else { return nil }
         (self.context, keeper) = (context, LoginKeeper(moduleCount: context.modules.count))
@@ -24,7 +24,7 @@ final class Logins: Feature, HeaderStage {
 
     func addHeaders(to headers: inout [HeaderField], of page: PendingRequest) {
         guard context.modules[page.moduleIndex].login != nil,
-            context.coordinator.isStartOrigin(page.request.url.origin, module: page.moduleIndex)
+            context.seeds.isStartOrigin(page.request.url.origin, module: page.moduleIndex)
         else { return }
         let fields = keeper.headers(page.moduleIndex)
         let names = Set(fields.map { $0.name.lowercased() })
@@ -35,7 +35,7 @@ final class Logins: Feature, HeaderStage {
     func report(to progress: inout RunProgress) {
         // Without dead letters, the logged-out pages have been requeued, so the warning is obsolete. A list
         // keeps it, because its inputs get rows instead of dead letters.
-        guard context.durable != nil, progress.ledger.dead == 0, !context.modules.contains(where: \.isList)
+        guard context.store != nil, progress.ledger.dead == 0, !context.modules.contains(where: \.isList)
         else { return }
         progress.counters.warnings.remove(code: "login_required")
     }
@@ -52,7 +52,7 @@ final class Logins: Feature, HeaderStage {
         let module = context.modules[page.moduleIndex]
         // Shards agree only on logins that every one of them knows.
         guard module.login == nil, page.request.session == nil, module.sessionPool == nil,
-            context.shardCalls == nil
+            context.shard.calls == nil
         else { return }
         keeper.adopt(RepeatedLogin(formPage: page.parent, submission: page.request), page.moduleIndex)
     }

@@ -36,12 +36,12 @@ struct SignIn: Sendable {
 
     /// Calls `signIn` under the crash watch, so that a login that crashes does not take down node after node.
     private func watchedSignIn() async -> Verdict? {
-        guard let watch = logins.context.crashWatch else { return await signIn() }
+        guard let watch = logins.context.shard.crashWatch else { return await signIn() }
         var result: Verdict??
         do throws(StoreError) {
             _ = try await watch.attempt("login/\(module)") { result = .some(await signIn()) }
         } catch {
-            logins.context.coordinator.end(.failed(.store(error)))
+            logins.context.fail(.store(error))
         }
         guard let result else { return fail(CrashWatch.refusal) }
         return result
@@ -53,7 +53,7 @@ struct SignIn: Sendable {
             preconditionFailure("no login to do")
         }
         let isInterrupted = Atomic(false)
-        let client = LoginClient(moduleCache: logins.context.cache) { [module] request in
+        let client = LoginClient(moduleCache: logins.context.plan.cache) { [module] request in
             do {
                 return try await fetch(request, module: module)
             } catch let error as FetchError where error.kind == .cancelled {
@@ -115,7 +115,7 @@ struct SignIn: Sendable {
     /// Waits until this shard may sign in, and returns true. Otherwise it ends this shard's turn, with
     /// another shard's login, or with none because the lane is stopping.
     private func maySignIn() async -> Bool {
-        guard let shards = logins.context.shardCalls else { return true }
+        guard let shards = logins.context.shard.calls else { return true }
         let request = shards.request(module: module)
         while let reply = await services.callHomeShard(request) {
             switch reply {
@@ -133,7 +133,7 @@ struct SignIn: Sendable {
 
     /// Passes this shard's login to the home shard.
     private func share(_ headers: [HeaderField]) async {
-        guard let shards = logins.context.shardCalls else { return }
+        guard let shards = logins.context.shard.calls else { return }
         let session = ShardCalls.Session(
             id: .random(in: 0...UInt64.max), headers: headers.map { .init(name: $0.name, value: $0.value) })
         shards.use(session, module: module)

@@ -7,7 +7,7 @@ final class SuppliedSessionStage: Feature, ResponseStage {
     /// By module.
     private let hasSession: [Bool]
 
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         modules = context.modules
         hasSession = modules.map { $0.login == nil && LoginWatch.beginsSignedIn($0) }
         guard hasSession.contains(true) else { return nil }

@@ -6,9 +6,9 @@ final class MiddlewareStage: Feature, FetchStage, SendStage, ResponseStage, Fail
     private static let rejection: ErrorKind = .http5xx
     private static let delayMax: Duration = .seconds(86_400)
 
-    private let context: RunContext
+    private let context: FeatureContext
 
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         guard context.modules.contains(where: { $0.middleware != nil }) else { return nil }
         self.context = context
     }
@@ -82,7 +82,8 @@ final class MiddlewareStage: Feature, FetchStage, SendStage, ResponseStage, Fail
     }
 
     private func retry(_ attempt: Attempt, after delay: Duration) -> Verdict? {
-        let limit = attempt.page.request.maxRetries ?? context.classifier.errors.policy.requestMaxRetries
+        let limit =
+            attempt.page.request.maxRetries ?? context.retries.classifier.errors.policy.requestMaxRetries
         guard attempt.entry.retries < limit else {
             // A fetch that ended with an error is left to the retry policy.
             guard attempt.record.error == nil else { return nil }
@@ -96,7 +97,7 @@ final class MiddlewareStage: Feature, FetchStage, SendStage, ResponseStage, Fail
     private func replace(_ attempt: Attempt, with request: Request) -> Verdict {
         let page = attempt.entry.payload
         let module = context.modules[attempt.module]
-        let limit = context.classifier.maxRedirects
+        let limit = context.retries.classifier.maxRedirects
         guard page.redirectChain.count < limit else {
             return .deadLetter(
                 .redirectLoop,

@@ -3,9 +3,9 @@ import MocraFastPath
 /// Learns from the pages of a site crawl or an open crawl which URLs are worth less than others, and reports
 /// what a user can do about it.
 final class PageValueStage: Feature, ResponseStage {
-    private let context: RunContext
+    private let context: FeatureContext
 
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         guard context.politeness.weights != nil || context.modules.contains(where: \.followsAllLinks) else {
             return nil
         }
@@ -21,7 +21,7 @@ final class PageValueStage: Feature, ResponseStage {
         else { return .next }
         if let (mirror, original, verdict) = context.urlRules.mirrors?.compare(response) {
             let row = StoredSite.row(verdict, of: attempt.url.host)
-            attempt.changes.append { _, batch, _ in batch.put(.meta, row.key, row.value) }
+            attempt.changes.append { batch, _ in batch.put(.meta, row.key, row.value) }
             attempt.services.count { $0.warn(.mirror(mirror, of: original)) }
         }
         guard context.modules[attempt.module].followsAllLinks else { return .next }

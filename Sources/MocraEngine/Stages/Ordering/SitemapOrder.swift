@@ -12,11 +12,11 @@ final class SitemapOrder: Feature, VerdictStage {
     private static let firstPriority: Int = 16
     private static let lastPriority: Int = -11
 
-    private let context: RunContext
+    private let context: FeatureContext
     /// By module, how many of a seed's sitemaps may go before its pages. 0 if all of them do.
     private let shares: [Int]
 
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         guard context.modules.contains(where: { $0.nodeIndices[SiteSitemap.key] != nil }) else { return nil }
         self.context = context
         shares = context.modules.map { Self.share(of: $0, context.plan.configuration.frontier) }

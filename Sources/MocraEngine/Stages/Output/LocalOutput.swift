@@ -8,19 +8,19 @@ final class LocalOutput: Feature, VerdictStage {
     private static let batchPages: Int = 1_000
 
     private let output: PartOutput
-    private let durable: DurableRun
-    private let coordinator: RunCoordinator
+    private let store: FeatureStore
+    private let context: FeatureContext
     private let hasLocalArchive: Bool
 
     /// Nil for a stream and a recrawl, whose rows would grow without end. A recrawl's next pass repeats the
     /// lost changes instead.
-    init?(_ context: RunContext, _ output: PartOutput?) {
-        guard let output, output.hasLocalFiles, let durable = context.durable, !context.plan.isStanding,
+    init?(_ context: FeatureContext, _ output: PartOutput?) {
+        guard let output, output.hasLocalFiles, let store = context.store, !context.plan.isStanding,
             context.modules.allSatisfy({ $0.changes == nil })
         else { return nil }
         self.output = output
-        self.durable = durable
-        coordinator = context.coordinator
+        self.store = store
+        self.context = context
         hasLocalArchive = context.plan.sinks.contains { $0 is WARCSink }
     }
 
@@ -33,8 +33,8 @@ final class LocalOutput: Feature, VerdictStage {
         // The seen set stops a refetched page's other requests, but these would be sent again.
         let leadsOn =
             !attempt.output.dispatches.isEmpty || attempt.output.listedRequests.contains(where: \.dontFilter)
-        let page = output.page(attempt, attempt.entry.payload, mayRepeat: !leadsOn, durable.frontier.modules)
-        attempt.changes.append { [disk = output.disk] _, batch, _ in
+        let page = output.page(attempt, attempt.entry.payload, mayRepeat: !leadsOn, store.modules)
+        attempt.changes.append { [disk = output.disk] batch, _ in
             OutputPages(filesOn: disk).put(page, &batch)
         }
         return verdict
@@ -42,44 +42,42 @@ final class LocalOutput: Feature, VerdictStage {
 
     /// Queues the pages of a lost disk again, and returns their number. Nil if the run has ended.
     func refetch(from disk: String) async throws(StoreError) -> Int? {
-        guard let hold = RunHold(fromOutside: coordinator) else { return nil }
+        guard let hold = context.holdFromOutside() else { return nil }
         defer { hold.release() }
         let rows = OutputPages(filesOn: disk)
         let batchPages = Self.batchPages
         var count = 0
         var last: OutputPage?
-        while case let pages = try rows.read(after: last, limit: batchPages, in: durable.frontier.store),
+        while case let pages = try rows.read(after: last, limit: batchPages, in: store.rows),
             !pages.isEmpty
         {
             last = pages.last
-            count += try await durable.admit(to: 0, on: nil) { [self] frontier, batch throws(StoreError) in
-                try queue(pages, of: rows, in: frontier, &batch)
-            }.newCount
+            count += try await store.queueAgain { [self] batch, effects throws(StoreError) in
+                try take(pages, from: rows, &batch, &effects)
+            }
         }
-        try await durable.writer.commit { OutputPages.noteRefetch(of: disk, &$0) }
+        try await store.write { OutputPages.noteRefetch(of: disk, &$0) }
         return count
     }
 
-    private func queue(
-        _ pages: [OutputPage], of rows: OutputPages, in frontier: FrontierStore, _ batch: inout StoreBatch
-    ) throws(StoreError) -> FrontierStore.Admission {
-        var candidates: [FrontierStore.Candidate] = []
+    /// Removes the pages' rows, and returns the requests that can be repeated.
+    private func take(
+        _ pages: [OutputPage], from rows: OutputPages, _ batch: inout StoreBatch,
+        _ effects: inout CommitEffects
+    )
+        throws(StoreError) -> [QueueCandidate]
+    {
+        var candidates: [QueueCandidate] = []
         for page in pages {
             rows.remove(page, &batch)
-            guard let candidate = try page.candidate(in: frontier) else {
+            guard let candidate = try page.candidate(store.modules, in: store.rows) else {
                 output.log("the output of \(page.url) is missing: its request cannot be repeated")
-                frontier.warn(.outputIncomplete(page), &batch)
+                effects.warnings.append(.outputIncomplete(page))
                 continue
             }
             candidates.append(candidate)
         }
-        let unfiltered: [FrontierStore.Found] = candidates.filter { $0.identity == nil }.map { ($0, nil) }
-        var admission = try frontier.admit(unfiltered, parentLog: 0, &batch)
-        for candidate in candidates where candidate.identity != nil {
-            _ = try frontier.admitAgain(candidate, nil, &batch, &admission)
-        }
-        frontier.count(RunCounters(), &batch)
-        return admission
+        return candidates
     }
 }
 

@@ -8,11 +8,11 @@ final class OutputHoldStage: Feature, ResponseStage, VerdictStage {
     private let modules: [CompiledModule]
     private let outbox: Outbox?
 
-    init?(_ context: RunContext) {
-        guard let hold = context.outputHold else { return nil }
+    init?(_ context: FeatureContext) {
+        guard let hold = context.outputs.hold else { return nil }
         self.hold = hold
         modules = context.modules
-        outbox = context.durable?.outbox
+        outbox = context.store?.outbox
     }
 
     func addStages(to pipeline: Pipeline) {

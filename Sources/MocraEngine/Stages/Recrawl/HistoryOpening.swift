@@ -3,32 +3,29 @@ import MocraFastPath
 
 /// Begins or resumes a run's passes over the history of its modules.
 struct HistoryOpening {
-    private let context: RunContext
-    private let durable: DurableRun
+    private let context: FeatureContext
+    private let durable: FeatureStore
     private let options: RunOptions
     private let configuration: EngineConfiguration
     private(set) var warnings: [CrawlWarning] = []
     /// These apply once a page was not modified, since any other page gets its file again.
     private(set) var lostFiles: [CrawlWarning] = []
 
-    init(
-        _ context: RunContext, _ durable: DurableRun, _ options: RunOptions,
-        _ configuration: EngineConfiguration
-    ) {
+    init(_ context: FeatureContext, _ durable: FeatureStore, _ options: RunOptions) {
         self.context = context
         self.durable = durable
         self.options = options
-        self.configuration = configuration
+        configuration = context.plan.configuration
     }
 
     /// The store that a run's rows are a part of.
-    static func database(of durable: DurableRun) -> any Store {
-        (durable.frontier.store as? RunStore)?.host.rows ?? durable.frontier.store
+    static func database(of durable: FeatureStore) -> any Store {
+        (durable.rows as? RunStore)?.host.rows ?? durable.rows
     }
 
     /// The run's stored counts, by partition.
     func counts() throws(StoreError) -> [Int: ChangeCounts] {
-        let store = durable.frontier.store
+        let store = durable.rows
         var rows: [Int: [UInt8]] = [:]
         try store.scanMeta(ChangeCountsRow.name) { key, value in
             let partition = Int(
@@ -44,7 +41,7 @@ struct HistoryOpening {
     /// Nil for a module that does not track changes.
     mutating func pass(of module: CompiledModule) async throws(StoreError) -> HistoryPass? {
         guard module.changes != nil else { return nil }
-        let (store, account) = (durable.frontier.store, options.history.account)
+        let (store, account) = (durable.rows, options.history.account)
         let root = (store as? RunStore)?.host.ownKeyPrefix ?? []
         let keys = HistoryKeys(root: root, account: account, module: module.name)
         let reader = HistoryReader(store: Self.database(of: durable), keys: keys)
@@ -62,7 +59,7 @@ struct HistoryOpening {
         if !isResumed {
             header.beginPass(at: WallClockInstant.now().milliseconds)
             own = PassRow(prefix: keys.prefix, stamp: header.stamp, wasOvertaken: own != nil)
-            if options.lease != nil, !context.lifeCycle.isReplicated,
+            if options.lease != nil, !context.isShard,
                 await isElsewhere(keys, lastStamp, next: header.stamp)
             {
                 warnings.append(.historyElsewhere(module: module.name))
@@ -86,7 +83,7 @@ struct HistoryOpening {
         changes.put(HistoryKeys.table, keys.header, header.bytes)
         let coverage = try coverage(of: module, reader, header, isFirst: lastStamp == 0, isResumed: isResumed)
         changes.put(HistoryKeys.table, keys.coverage, coverage.bytes)
-        try await durable.writer.commit { [changes, row = own?.bytes ?? []] batch in
+        try await durable.write { [changes, row = own?.bytes ?? []] batch in
             batch.append(unprefixed: changes)
             batch.put(.meta, PassRow.key(module: module.name), row)
         }
@@ -158,7 +155,7 @@ struct HistoryOpening {
 
     /// Nil unless the history may come from a backup. A shard's history is in its journal.
     private func incarnation() throws(StoreError) -> Incarnation? {
-        guard !context.lifeCycle.isReplicated, configuration.channel.backend == .rocksdb else { return nil }
+        guard !context.isShard, configuration.channel.backend == .rocksdb else { return nil }
         return try Incarnation(in: options.dataRoot ?? configuration.node.dataDirectory)
     }
 
@@ -203,11 +200,11 @@ struct HistoryOpening {
 
     /// Whether the cluster's last pass over this history ran on another node, or that cannot be known.
     private func isElsewhere(_ keys: HistoryKeys, _ lastStamp: Int64, next: Int64) async -> Bool {
-        guard !context.cache.shared.isLocal else { return lastStamp == 0 }
+        guard !context.plan.cache.shared.isLocal else { return lastStamp == 0 }
         let key = "mocra/history/\(URLFingerprint(keys.prefix.span).low)"
         do throws(SharedCacheError) {
-            let known = try await context.cache.shared.string(key)
-            try await context.cache.shared.set(key, "\(next)", ttl: .never)
+            let known = try await context.plan.cache.shared.string(key)
+            try await context.plan.cache.shared.set(key, "\(next)", ttl: .never)
             return known != nil && known != "\(lastStamp)"
         } catch {
             return true

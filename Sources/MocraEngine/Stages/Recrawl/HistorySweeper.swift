@@ -16,8 +16,9 @@ struct HistorySweeper: Sendable {
     let recrawl: Recrawl
     let pass: HistoryPass
     let module: Int
-    let lanes: [CrawlLane]
-    let context: RunContext
+    let services: RunServices
+
+    var context: FeatureContext { recrawl.context }
 
     /// Queues the pages that have items and that this pass has not come across.
     func recheck() async throws {
@@ -29,28 +30,19 @@ struct HistorySweeper: Sendable {
                         pages.append(page)
                     }
                 }
-                if pages.count >= 256 { _ = try await queue(exchange(&pages, with: []), again: false) }
+                if pages.count >= 256 {
+                    _ = try await services.enqueue(exchange(&pages, with: []), again: false)
+                }
             }
         }
-        _ = try await queue(pages, again: false)
+        _ = try await services.enqueue(pages, again: false)
         try await OrphanSweeper(self)?.find()
-    }
-
-    /// Queues the pages that are within the run's scope and limits. Returns how many were not queued already.
-    ///
-    /// - Parameter again: Whether pages are queued that this run has fetched before.
-    func queue(_ pages: [(page: PendingRequest, depth: Int)], again: Bool) async throws(StoreError) -> Int {
-        guard !pages.isEmpty, let durable = context.durable else { return 0 }
-        let found = await lanes[0].admissible(pages)
-        return found.isEmpty ? 0 : try await durable.add(found, known: 0, isAgain: again).newCount
     }
 
     /// Whether no page has failed, and no warning or limit says that any was missed.
     func isComplete() async throws -> Bool {
-        guard !pass.module.listsPages, let durable = context.durable else { return true }
-        var progress = RunProgress()
-        for lane in lanes { progress.add(await lane.report()) }
-        progress.add(await durable.counts())
+        guard !pass.module.listsPages else { return true }
+        let progress = await services.progress()
         let limits: [SkipReason] = [.budget, .trap, .blocked, .withdrawn, .laps]
         guard progress.ledger.dead == 0, !progress.warnings.contains(where: \.meansMissedPages),
             limits.allSatisfy({ progress.skips[$0, default: 0] == 0 })
@@ -85,7 +77,7 @@ struct HistorySweeper: Sendable {
             guard refetches else { continue }
             let rows = try copies.compactMap { try pass.reader.page(pass.id(of: Request($0), step: 0)) }
             let pages = try rows.compactMap { try RepeatedRequest.pending(for: $0, pass, module: module) }
-            _ = try await queue(pages, again: true)
+            _ = try await services.enqueue(pages, again: true)
         }
     }
 

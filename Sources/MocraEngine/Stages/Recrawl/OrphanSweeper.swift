@@ -38,7 +38,7 @@ struct OrphanSweeper: Sendable {
         }
         let search = TableSearchRow(crawl: writer.crawl, at: pass.now)
         var (warnings, isComplete) = (WarningTable(), true)
-        for table in sweeper.context.durable?.outbox.upsertTables ?? [] {
+        for table in sweeper.recrawl.store.outbox.upsertTables {
             do {
                 try await read(table, at: search.at, &warnings)
             } catch let error as TableReadError {
@@ -129,7 +129,7 @@ struct OrphanSweeper: Sendable {
             else { continue }
             pages.append(page)
         }
-        _ = try await sweeper.queue(pages, again: false)
+        _ = try await sweeper.services.enqueue(pages, again: false)
     }
 
     // MARK: Removing

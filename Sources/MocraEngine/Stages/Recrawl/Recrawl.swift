@@ -16,10 +16,8 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
     let passes: [HistoryPass?]
     let confirmsRemovals: Bool
     let sweep = RecrawlTasks()
-    private let run: RunIdentifier
-    private let routing: SinkRouting
-    private let coordinator: RunCoordinator
-    private let durable: DurableRun
+    let context: FeatureContext
+    let store: FeatureStore
     /// By partition, as is `counts`.
     private let writers: [HistoryWriter]
     private let counts: Mutex<[Int: ChangeCounts]>
@@ -30,19 +28,17 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
     private let sweepWarnings = Mutex<[Int: [SweepOrder.Stage: [CrawlWarning]]]>([:])
 
     /// Begins or resumes the passes of a run. Nil if no module tracks changes.
-    static func open(
-        _ context: RunContext, _ options: RunOptions, _ configuration: EngineConfiguration
-    ) async throws(EngineError) -> Recrawl? {
+    static func open(_ context: FeatureContext, _ options: RunOptions) async throws(EngineError) -> Recrawl? {
         guard let first = context.modules.first(where: { $0.changes != nil }) else { return nil }
-        guard let durable = context.durable else {
+        guard let store = context.store else {
             if options.history.isOptional { return nil }
             throw .moduleStep(module: first.name, step: "changes", reason: "it needs a persistent run")
         }
         do throws(StoreError) {
-            var opening = HistoryOpening(context, durable, options, configuration)
+            var opening = HistoryOpening(context, store, options)
             var passes: [HistoryPass?] = []
             for module in context.modules { passes.append(try await opening.pass(of: module)) }
-            return Recrawl(passes, try opening.counts(), opening, context, durable, options.history)
+            return Recrawl(passes, try opening.counts(), opening, context, store, options.history)
         } catch {
             throw .store(error)
         }
@@ -50,19 +46,17 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
 
     private init(
         _ passes: [HistoryPass?], _ counts: [Int: ChangeCounts], _ opening: HistoryOpening,
-        _ context: RunContext, _ durable: DurableRun, _ options: HistoryOptions
+        _ context: FeatureContext, _ store: FeatureStore, _ options: HistoryOptions
     ) {
         self.passes = passes
-        self.durable = durable
+        self.store = store
         openingWarnings = opening.warnings
         lostFiles = opening.lostFiles
-        run = context.run
-        routing = context.routing
-        coordinator = context.coordinator
+        self.context = context
         self.counts = Mutex(counts)
         confirmsRemovals = options.confirmsRemovals
-        let store = HistoryOpening.database(of: durable)
-        writers = (0..<context.limits.laneCount).map { _ in HistoryWriter(store) }
+        let history = HistoryOpening.database(of: store)
+        writers = (0..<context.limits.laneCount).map { _ in HistoryWriter(history) }
         replayed = (0..<context.limits.laneCount).map { _ in ReplayedLinks() }
         for case let pass? in passes {
             pass.module.taskRules.duplicates?.index.hasItem.callback = { [reader = pass.reader] url in
@@ -72,7 +66,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
             }
         }
         guard passes.contains(where: { $0?.ordersByAge == true }) else { return }
-        context.defaultPriority.callback = { page in
+        context.setDefaultPriority { page in
             passes[page.moduleIndex].flatMap { $0.ordersByAge ? $0.priority(of: page) : nil } ?? 0
         }
     }
@@ -96,7 +90,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
                 headers.append(HeaderField("If-Modified-Since", validators.lastModified))
             }
         } catch {
-            coordinator.end(.failed(.store(error)))
+            context.fail(.store(error))
         }
     }
 
@@ -136,7 +130,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
     /// Whether the visit's commit will accept its content. A file must be written before that commit, because
     /// the next pass may get status 304.
     private func accepts(_ visit: PageVisit, _ pass: HistoryPass) throws(StoreError) -> Bool {
-        let rows = HistoryWriter(HistoryOpening.database(of: durable))
+        let rows = HistoryWriter(HistoryOpening.database(of: store))
         var discarded = StoreBatch()
         return try rows.change(&discarded) { () throws(StoreError) in
             try ChangeRecorder.record(visit, pass, rows).isAccepted
@@ -208,7 +202,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
                 }
             }
         } catch {
-            coordinator.end(.failed(.store(error)))
+            context.fail(.store(error))
             return nil
         }
     }
@@ -219,24 +213,24 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
     func commit(host: String, step: Int = 0, _ pass: HistoryPass, _ edit: @escaping Edit)
         async throws(StoreError)
     {
-        try await durable.commit(host: host[...], change(host: host[...], step: step, pass, edit))
-        if !durable.outbox.hasRoom, !coordinator.hasEnded { await durable.outbox.waitForRoom() }
+        try await store.commit(host: host[...], change(host: host[...], step: step, pass, edit))
+        if !store.outbox.hasRoom, !context.hasEnded { await store.outbox.waitForRoom() }
     }
 
-    private func change(recording visit: PageVisit, _ pass: HistoryPass) -> PageCommit.Change {
+    private func change(recording visit: PageVisit, _ pass: HistoryPass) -> FeatureChange<Void> {
         change(host: visit.page.request.url.host, step: visit.itemStep, pass) { rows throws(StoreError) in
             try ChangeRecorder.record(visit, pass, rows)
         }
     }
 
     private func change(host: Substring, step: Int, _ pass: HistoryPass, _ edit: @escaping Edit)
-        -> PageCommit.Change
+        -> FeatureChange<Void>
     {
         let partition = KeyLayout.lane(ofHost: host, count: writers.count)
-        return { [self] frontier, batch, items throws(StoreError) in
+        return { [self] batch, effects throws(StoreError) in
             let rows = writers[partition]
             let result = try rows.change(&batch) { () throws(StoreError) in try edit(rows) }
-            for warning in result.warnings { frontier.warn(warning, &batch) }
+            effects.warnings += result.warnings
             if result.counts != ChangeCounts() {
                 let total = counts.withLock { counts in
                     counts[partition, default: ChangeCounts()].add(result.counts)
@@ -244,15 +238,17 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
                 }
                 batch.put(.meta, Array("\(ChangeCountsRow.name)/\(partition)".utf8), total.bytes)
             }
-            items = ItemBatch(lines: result.lines, count: result.itemCount)
-            items.source = ItemBatch.Source(run: run, page: ItemBatch.Source.changes, hasCrawlFields: false)
-            items.source?.route = routing.route(ofStep: step, in: pass.module)
+            var items = ItemBatch(lines: result.lines, count: result.itemCount)
+            items.source = ItemBatch.Source(
+                run: context.run, page: ItemBatch.Source.changes, hasCrawlFields: false)
+            items.source?.route = context.outputs.routing.route(ofStep: step, in: pass.module)
+            effects.items = items
         }
     }
 
     // MARK: The run
 
-    func start(_ lanes: [CrawlLane], _ context: RunContext) { sweep.start(self, lanes, context) }
+    func start(_ services: RunServices) { sweep.start(self, services) }
 
     func continueRun() -> Bool { sweep.continuePass() }
 
@@ -287,14 +283,14 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
             guard !pass.isPartial, var row: CoverageRow = try? pass.reader.row(pass.keys.coverage) else {
                 continue
             }
-            row.isBehind = coordinator.stopCause != nil
+            row.isBehind = context.stopCause != nil
             if pass.module.changes?.writesUnchanged == true, !row.isBehind || pass.revisits != nil {
-                row.tables = durable.outbox.upsertTables.map(CoverageRow.name)
+                row.tables = store.outbox.upsertTables.map(CoverageRow.name)
                 row.lacksFiles = false
             }
             changes.put(HistoryKeys.table, pass.keys.coverage, row.bytes)
         }
         // If this commit fails, the next pass only emits the items again.
-        try? await durable.writer.commit { [changes] in $0.append(unprefixed: changes) }
+        try? await store.write { [changes] in $0.append(unprefixed: changes) }
     }
 }

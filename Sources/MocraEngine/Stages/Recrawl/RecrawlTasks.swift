@@ -27,7 +27,7 @@ final class RecrawlTasks: Sendable {
     private struct State {
         /// Nil before the start and after the end, since they refer to the whole run.
         var sweepers: [HistorySweeper]?
-        var context: RunContext?
+        var context: FeatureContext?
         var tasks: [Task<Void, Never>] = []
         /// Never released, so only a stop or a limit ends a continuous crawl.
         var revisitHold: RunHold?
@@ -39,18 +39,19 @@ final class RecrawlTasks: Sendable {
     private let state = Mutex(State())
 
     /// Call it before the run has any work.
-    func start(_ recrawl: Recrawl, _ lanes: [CrawlLane], _ context: RunContext) {
+    func start(_ recrawl: Recrawl, _ services: RunServices) {
+        let context = recrawl.context
         var sweepers: [HistorySweeper] = []
         var tasks: [Task<Void, Never>] = []
         for case (let module, let pass?) in recrawl.passes.enumerated() {
             let sweeper = HistorySweeper(
-                recrawl: recrawl, pass: pass, module: module, lanes: lanes, context: context)
+                recrawl: recrawl, pass: pass, module: module, services: services)
             guard let machine = pass.revisits else {
                 if !pass.isPartial { sweepers.append(sweeper) }
                 continue
             }
-            guard context.lifeCycle.startsWork else { continue }
-            state.withLock { $0.revisitHold = $0.revisitHold ?? RunHold(context.coordinator) }
+            guard context.startsWork else { continue }
+            state.withLock { $0.revisitHold = $0.revisitHold ?? context.hold() }
             let feeder = RevisitFeeder(sweeper: sweeper, machine: machine)
             tasks.append(Task { await Self.run(context) { try await feeder.feed() } })
             tasks.append(Task { await Self.run(context) { try await feeder.audit() } })
@@ -81,7 +82,7 @@ final class RecrawlTasks: Sendable {
         for task in tasks { task.cancel() }
         for task in tasks { await task.value }
         // A crawl with a limit may never get to the end of a pass.
-        guard let context, [.maxPages, .maxBytes, .maxTime].contains(context.coordinator.stopCause) else {
+        guard let context, [.maxPages, .maxBytes, .maxTime].contains(context.stopCause) else {
             return
         }
         for sweeper in sweepers ?? [] {
@@ -111,7 +112,7 @@ final class RecrawlTasks: Sendable {
         state.withLock { state in
             if let result = state.results[order.stage] { return result }
             guard let sweepers = state.sweepers, let context = state.context, !state.isRunningStage,
-                context.coordinator.stopCause == nil, let hold = RunHold(fromOutside: context.coordinator)
+                context.stopCause == nil, let hold = context.holdFromOutside()
             else { return nil }
             state.isRunningStage = true
             let task = Task {
@@ -128,12 +129,9 @@ final class RecrawlTasks: Sendable {
     }
 
     private static func perform(
-        _ order: SweepOrder, _ sweepers: [HistorySweeper], _ context: RunContext
+        _ order: SweepOrder, _ sweepers: [HistorySweeper], _ context: FeatureContext
     ) async throws -> Bool {
-        // The run has work left that it cannot do now.
-        guard context.storage.suspensions.waiting == 0, !context.errorWatch.holdsAny,
-            context.durable?.frontier.absent.isEmpty == true
-        else { return false }
+        guard !context.hasWorkSetAside else { return false }
         var isComplete = true
         for sweeper in sweepers {
             switch order.stage {
@@ -149,14 +147,14 @@ final class RecrawlTasks: Sendable {
         return isComplete
     }
 
-    private static func run(_ context: RunContext, _ body: () async throws -> Void) async {
+    private static func run(_ context: FeatureContext, _ body: () async throws -> Void) async {
         do {
             try await body()
         } catch {
             // The only other error is the cancellation at the end of the run.
-            if let error = error as? StoreError { context.coordinator.end(.failed(.store(error))) }
-            if case OutputFailure.index(let error) = error { context.coordinator.end(.failed(.store(error))) }
-            if let error = error as? SinkError { context.coordinator.end(.failed(.sink(error))) }
+            if let error = error as? StoreError { context.fail(.store(error)) }
+            if case OutputFailure.index(let error) = error { context.fail(.store(error)) }
+            if let error = error as? SinkError { context.fail(.sink(error)) }
         }
     }
 }

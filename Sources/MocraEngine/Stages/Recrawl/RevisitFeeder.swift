@@ -76,7 +76,7 @@ struct RevisitFeeder: Sendable {
             }
             requests.append(found)
         }
-        var uncounted = try await sweeper.queue(requests, again: true)
+        var uncounted = try await sweeper.services.enqueue(requests, again: true)
         try await withThrowingDiscardingTaskGroup { group in
             for (host, pages) in byHost {
                 let count = exchange(&uncounted, with: 0)

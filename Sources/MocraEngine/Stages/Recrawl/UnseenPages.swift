@@ -30,21 +30,19 @@ struct UnseenPages {
                 try RepeatedRequest.pending(for: $0, pass, module: sweeper.module)
             }
             // The run queues its seeds itself.
-            queued += try await sweeper.queue(
+            queued += try await sweeper.services.enqueue(
                 pages.filter { $0.page.parent != $0.page.request.url }, again: false)
         }
     }
 
     /// Call it once the lanes have closed.
     func rememberQueue() async throws {
-        guard pass.module.listsPages, !pass.module.isList, let durable = sweeper.context.durable else {
-            return
-        }
+        guard pass.module.listsPages, !pass.module.isList else { return }
+        let store = sweeper.recrawl.store
         var changes = StoreBatch()
         var count = 0
-        try QueueReport(frontier: durable.frontier).scan(nil, 0...UInt64.max) { _, value throws(RowError) in
-            let row = try FrontierRow(value)
-            guard let (module, step) = try? durable.frontier.modules.position(row.node),
+        try store.forEachQueued { row in
+            guard let (module, step) = try? store.modules.position(row.node),
                 module == sweeper.module,
                 RepeatedRequest.isLasting(row.request)
             else { return true }
@@ -57,6 +55,6 @@ struct UnseenPages {
             count += 1
             return count < Self.pagesMax
         }
-        try await durable.writer.commit { [changes] in $0.append(unprefixed: changes) }
+        try await store.write { [changes] in $0.append(unprefixed: changes) }
     }
 }

@@ -13,7 +13,7 @@ final class RenderStage: ResponseStage, VerdictStage {
     /// The pages that are in a browser or wait for one.
     private var pageCount: Int = 0
 
-    private var context: RunContext { rendering.context }
+    private var context: FeatureContext { rendering.context }
 
     init(_ rendering: RunRendering) { self.rendering = rendering }
 
@@ -76,7 +76,7 @@ final class RenderStage: ResponseStage, VerdictStage {
         var addsContent = true
         if let target = page.redirect {
             attempt.decision = .redirect(target)
-            attempt.next = RedirectRules(context: context).follow(
+            attempt.next = context.redirects.follow(
                 attempt.page, status: page.answer.status, to: target, &attempt.gaps)
         } else if let plain {
             let inventory = PageInventory(rendered)
@@ -131,7 +131,7 @@ final class RenderStage: ResponseStage, VerdictStage {
         job.isInScope = { rendering.context.isInScope($0, module: page.moduleIndex, isSeed: true) }
         // A page that sends the browser back may be setting something up, which a new context would lack.
         let visited = page.redirectChain + [page.request.url]
-        if visited.count <= context.classifier.maxRedirects {
+        if visited.count <= context.retries.classifier.maxRedirects {
             job.mayRedirect = { [keepsRoutes = context.urlRules.keepsRoutes] target in
                 !visited.contains(target) && (keepsRoutes || target.route == nil)
             }
@@ -177,7 +177,8 @@ final class RenderStage: ResponseStage, VerdictStage {
         do throws(SinkError) {
             let salt = attempt.page.request.work?.salt ?? 0
             try await step?.saveScreenshot(
-                of: &page, url: attempt.url, variant: salt == 0 ? nil : salt, patience: context.patience)
+                of: &page, url: attempt.url, variant: salt == 0 ? nil : salt,
+                patience: context.outputs.patience)
         } catch {
             return .failRun(.sink(error))
         }
@@ -206,7 +207,8 @@ final class RenderStage: ResponseStage, VerdictStage {
     /// The retry verdict for a failed rendering. Nil if the page has had all its attempts.
     private func retry(after failure: RenderFailure, _ attempt: Attempt) -> Verdict? {
         let retries = attempt.entry.moduleRetries
-        let limit = attempt.page.request.maxRetries ?? context.classifier.errors.policy.requestMaxRetries
+        let limit =
+            attempt.page.request.maxRetries ?? context.retries.classifier.errors.policy.requestMaxRetries
         guard retries < (failure.cause == .browserLost ? limit : min(1, limit)) else { return nil }
         (attempt.record.error, attempt.record.message) = (
             failure.cause == .hang ? .hang : .parse, failure.message

@@ -3,9 +3,9 @@ package import MocraFastPath
 
 /// Keeps the routes after `#` in the links and redirects of pages that are rendered.
 final class RouteStage: OutputStage, ResponseStage {
-    private let context: RunContext
+    private let context: FeatureContext
 
-    init(_ context: RunContext) { self.context = context }
+    init(_ context: FeatureContext) { self.context = context }
 
     func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
         let step = context.modules[call.module].nodes[call.node]

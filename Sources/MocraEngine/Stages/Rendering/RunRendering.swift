@@ -21,7 +21,7 @@ final class RunRendering: Feature {
 
     private static let contactsMax: Int = 64
 
-    let context: RunContext
+    let context: FeatureContext
     let renderer: (any PageRenderer)?
     /// The render mode for steps and requests that have none of their own.
     let mode: RenderMode
@@ -36,13 +36,13 @@ final class RunRendering: Feature {
     private let contacts = Mutex(LRUCache<String, Set<String>>(bytesMax: 4 << 20))
 
     /// Nil if no page can ask for a browser. Fails a run that is known to need one and has none.
-    init?(_ context: RunContext, _ usage: UsageGate?) throws(EngineError) {
+    init?(_ context: FeatureContext, _ usage: UsageGate?) throws(EngineError) {
         let (download, modules) = (context.plan.configuration.download, context.modules)
         let isExpected =
             download.render != .never
             || modules.contains { $0.nodes.contains { $0.rendering?.mode ?? .never != .never } }
         guard isExpected || !modules.allSatisfy(\.isSiteCrawl) else { return nil }
-        let renderer = context.fetchRouter.downloader(named: RenderJob.rendererName) as? any PageRenderer
+        let renderer = context.plan.fetchRouter.downloader(named: RenderJob.rendererName) as? any PageRenderer
         if isExpected, let reason = renderer.map(\.missingRequirement) ?? RenderJob.noRenderer {
             throw Self.failure(reason)
         }

@@ -1,6 +1,6 @@
 /// Writes a page's gaps into its items, as the member `warning`, for the steps that ask for that.
 final class GapReportStage: Feature, VerdictStage {
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         guard context.hasStep(where: { $0.describeGaps != nil }) else { return nil }
     }
 

@@ -17,11 +17,11 @@ final class PageHookStage: Feature, ResponseStage, SideResponseStage {
     private let hooks: PageHooks
     private let redirectsMax: Int
 
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         guard let hooks = context.modules.lazy.compactMap({ $0.nodes[0].rules?.hooks }).first else {
             return nil
         }
-        (self.hooks, redirectsMax) = (hooks, context.classifier.maxRedirects)
+        (self.hooks, redirectsMax) = (hooks, context.retries.classifier.maxRedirects)
     }
 
     func addStages(to pipeline: Pipeline) {

@@ -2,10 +2,10 @@ import MocraFastPath
 
 /// Finds the gaps that any page can have, and removes session ids from its links.
 final class ReviewStage: Feature, OutputStage, VerdictStage {
-    private let context: RunContext
+    private let context: FeatureContext
     private let modules: [CompiledModule]
 
-    init(_ context: RunContext) { (self.context, modules) = (context, context.modules) }
+    init(_ context: FeatureContext) { (self.context, modules) = (context, context.modules) }
 
     func addStages(to pipeline: Pipeline) {
         pipeline.output.append(self)
@@ -37,7 +37,7 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
         guard response.parent == nil, modules[module].listsPages, output.hasRequests,
             let refresh = response.page.links.first(where: { $0.kind == .metaRefresh })
         else { return }
-        RedirectRules(context: context).followSeed(
+        context.redirects.followSeed(
             response.redirectChain.first ?? response.url, to: refresh.url, on: response.url, module: module)
     }
 

@@ -3,9 +3,9 @@ import MocraFastPath
 /// Ends a site crawl at the pages that `frontier.one_hop` has admitted from beyond its scope: they get no
 /// cookies, and their links are not followed.
 final class OneHopStage: Feature, SendStage, VerdictStage {
-    private let context: RunContext
+    private let context: FeatureContext
 
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         guard context.urlRules.takesOneHop else { return nil }
         self.context = context
     }

@@ -2,7 +2,7 @@
 final class CookieStage: Feature, ResponseStage {
     private let sessions: RunSessions
 
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         guard context.sessions.cookies != nil else { return nil }
         sessions = context.sessions
     }

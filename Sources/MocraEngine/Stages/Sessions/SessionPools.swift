@@ -2,7 +2,7 @@
 final class SessionPools: Feature {
     private let sessions: RunSessions
 
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         guard context.modules.contains(where: { $0.sessionPool != nil }) else { return nil }
         sessions = context.sessions
     }

@@ -3,9 +3,9 @@ import MocraFastPath
 /// Follows a redirect to another spelling of the same URL as a further attempt at the page. The page thus
 /// keeps its one row, its place in a history and its share of the budgets.
 final class Spellings: Feature {
-    private let context: RunContext
+    private let context: FeatureContext
 
-    init(_ context: RunContext) { self.context = context }
+    init(_ context: FeatureContext) { self.context = context }
 
     func addStages(to pipeline: Pipeline) {
         let stage = SpellingStage(context)
@@ -15,11 +15,11 @@ final class Spellings: Feature {
 }
 
 private final class SpellingStage: FetchStage, ResponseStage {
-    private let context: RunContext
+    private let context: FeatureContext
     /// The spellings that a page was redirected from and to. The last one is sent next.
     private var tried: PageNotes<[WebURL]> = PageNotes()
 
-    init(_ context: RunContext) { self.context = context }
+    init(_ context: FeatureContext) { self.context = context }
 
     func prepare(_ attempt: Attempt) -> StageResult {
         if attempt.entry.starts > 1, let next = tried[attempt.id]?.last {
@@ -42,7 +42,9 @@ private final class SpellingStage: FetchStage, ResponseStage {
         else { return .next }
         let spellings = tried[attempt.id] ?? [attempt.page.request.sentURL.canonicalized(.fragment)]
         // A loop takes the course of any other redirect, which reports it.
-        guard !spellings.contains(target), attempt.entry.localRetries < context.classifier.maxRedirects else {
+        guard !spellings.contains(target),
+            attempt.entry.localRetries < context.retries.classifier.maxRedirects
+        else {
             return .next
         }
         tried[attempt.id] = spellings + [target]

@@ -20,24 +20,23 @@ package enum TaskReceipt: Sendable, Equatable {
 /// Adds batches of tasks to a standing run. One commit stores a batch's ids with their frontier rows.
 struct TaskIntake: Sendable {
     let stream: TaskStream
-    let context: RunContext
-    let durable: DurableRun
+    let context: FeatureContext
 
     /// Validates a batch and stores its new tasks. Returns nil if the run has ended.
     ///
     /// - Parameter reportsRefusals: For a producer that sees no verdicts. A refused task then gets a result
     ///   in the sink, and a warning in the summary.
     func add(_ tasks: [StreamTask], reportsRefusals: Bool) async throws(StoreError) -> TaskReceipt? {
-        guard let hold = RunHold(fromOutside: context.coordinator) else { return nil }
+        guard let hold = context.holdFromOutside() else { return nil }
         defer { hold.release() }
         stream.hold()
-        if let pause = durable.intake?.pause { return .full(pause.description) }
+        if let pause = stream.store.pause { return .full(pause.description) }
         // Checked early too, so that a flood costs the store thread nothing.
         if let receipt = refusalWhenFull(hosts: nil) { return receipt }
-        let builder = CandidateBuilder(context, filtersOnlyLane: nil)
+        let builder = context.makeCandidateBuilder()
         let rules = AdmissionRules(context.limits.frontier, domains: nil)
         var verdicts = [TaskVerdict](repeating: .duplicate, count: tasks.count)
-        var valid: [(index: Int, tag: TaskTag, candidate: FrontierStore.Candidate)] = []
+        var valid: [(index: Int, tag: TaskTag, candidate: QueueCandidate)] = []
         var refused: [(tag: TaskTag, reason: String)] = []
         for (index, task) in tasks.enumerated() {
             let tag = TaskTag(id: task.id, metaJSON: task.metaJSON)
@@ -50,34 +49,31 @@ struct TaskIntake: Sendable {
         }
         let hosts = valid.map(\.candidate.url.host.stableHash)
         if let receipt = refusalWhenFull(hosts: hosts) { return receipt }
-        let receipt = Box<TaskReceipt>()
-        try await durable.admit { [verdicts, valid, refused] frontier, batch, records throws(StoreError) in
-            receipt.value = refusalWhenFull(hosts: hosts)
-            if receipt.value == nil, !stream.withdrawals.reclaim(valid.lazy.map(\.tag.key)) {
-                receipt.value = .full("some of these tasks are just being given back to their broker")
+        return try await stream.store.commit {
+            [verdicts, valid, refused] batch, effects throws(StoreError) -> TaskReceipt in
+            if let receipt = refusalWhenFull(hosts: hosts) { return receipt }
+            guard stream.withdrawals.reclaim(valid.lazy.map(\.tag.key)) else {
+                return .full("some of these tasks are just being given back to their broker")
             }
-            guard receipt.value == nil else { return FrontierStore.Admission() }
             let now = WallClockInstant.now()
-            var (verdicts, found): ([TaskVerdict], [FrontierStore.Found]) = (verdicts, [])
+            var verdicts = verdicts
             for (task, isNew) in zip(
                 valid, try stream.ledger.open(valid.map(\.tag), hosts: hosts, at: now, &batch))
             where isNew {
                 verdicts[task.index] = .accepted
-                found.append((task.candidate, nil))
+                effects.found.append((task.candidate, nil))
                 let (key, host) = (task.tag.key, task.candidate.url.host.stableHash)
                 stream.backlog.withLock { $0.opened(key, host: host) }
             }
-            for (tag, reason) in refused { frontier.warn(.taskRefused(tag.id, reason: reason), &batch) }
+            for (tag, reason) in refused { effects.warnings.append(.taskRefused(tag.id, reason: reason)) }
             // An id gets one result, so an invalid copy of a known task gets none.
             let areNew = refused.isEmpty ? [] : try stream.ledger.areUnknown(refused.map(\.tag.key), at: now)
-            records = stream.ledger.items(
+            effects.records = stream.ledger.items(
                 zip(refused, areNew).filter(\.1).map {
                     TaskResult(refused: $0.0.tag, reason: $0.0.reason, at: now)
                 })
-            receipt.value = .verdicts(verdicts)
-            return try frontier.admit(found, parentLog: 0, &batch)
+            return .verdicts(verdicts)
         }
-        return receipt.value
     }
 
     private func refusalWhenFull(hosts: [UInt64]?) -> TaskReceipt? {
@@ -88,7 +84,7 @@ struct TaskIntake: Sendable {
 
     private func candidate(
         for task: StreamTask, _ tag: TaskTag, _ builder: CandidateBuilder, _ rules: AdmissionRules
-    ) throws(TaskError) -> FrontierStore.Candidate {
+    ) throws(TaskError) -> QueueCandidate {
         if let problem = task.problem { throw TaskError(problem) }
         guard StreamTask.priorities ~= task.priority else {
             throw TaskError("priority is \(task.priority), accepted: -1000 to 1000")

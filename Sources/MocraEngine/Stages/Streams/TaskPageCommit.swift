@@ -42,39 +42,33 @@ final class TaskPageCommit: CommitParticipant, @unchecked Sendable {
         report = TaskPageReport(tag: tag, outcome: page, hasNext: hasNext)
     }
 
-    func join(_ commit: PageCommit, _ frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError)
-        -> ItemBatch?
+    func join(_ page: QueueCandidate, _ batch: inout StoreBatch, _ effects: inout CommitEffects)
+        throws(StoreError)
     {
-        // These rows would outlive the task.
-        (commit.alias, commit.isRetryable) = (nil, false)
-        if !commit.found.isEmpty { takeLinks(from: commit, frontier.modules) }
-        guard let effects = try stream.settle(report, frontier, &batch) else { return nil }
-        commit.found += effects.found
-        commit.known += effects.known
-        change = effects.change
-        return effects.change.result
+        if !effects.found.isEmpty { takeLinks(of: page.payload, from: &effects.found) }
+        change = try stream.settle(report, &batch, &effects)
     }
 
     func commitWasWritten(lastSequence: UInt64) {
         if let change { stream.written(change, sequence: lastSequence) }
     }
 
-    private static func byteCount(of link: FrontierStore.Candidate, _ modules: ModuleNumbers) -> Int {
+    private static func byteCount(of link: QueueCandidate, _ modules: ModuleNumbers) -> Int {
         var writer = RowWriter(capacity: 192)
-        FrontierStore.frontierRow(link, RequestTries(), notBefore: nil, modules).write(to: &writer)
+        modules.row(of: link).write(to: &writer)
         return writer.bytes.count + 32
     }
 
     /// Moves the page's links from the commit to the report. Refused links stay, so that the run counts them.
-    private func takeLinks(from commit: PageCommit, _ modules: ModuleNumbers) {
-        let own = commit.candidate.payload
+    private func takeLinks(of own: PendingRequest, from links: inout [FoundCandidate]) {
+        let modules = stream.store.modules
         let namespace = stream.ownership.namespace(module: own.moduleIndex, node: own.nodeIndex)
         let number = report.tag.page ?? own.request.identity(namespace: namespace).pageNumber
         let (key, hadNext) = (report.tag.key, report.hasNext)
         var bytesLeft = stream.otherShard(of: key) == nil ? nil : Self.remoteBytesMax
-        var refused: [FrontierStore.Found] = []
+        var refused: [FoundCandidate] = []
         let priority = TaskTag.priority(of: own.request)
-        for (index, found) in commit.found.enumerated() {
+        for (index, found) in links.enumerated() {
             var (candidate, refusal) = found
             let isNext = hadNext && index == 0
             if refusal == nil, !stream.isInScope(candidate, home: report.tag.home) { refusal = .scope }
@@ -99,6 +93,6 @@ final class TaskPageCommit: CommitParticipant, @unchecked Sendable {
             report.outcome.message = "its redirect leads to a refused URL"
         }
         if !report.links.isEmpty { report.tag.page = number }
-        commit.found = refused
+        links = refused
     }
 }

@@ -7,31 +7,22 @@ import MocraFastPath
 ///    | whether each link is free (bytes) | a `TransferRow` of the links
 /// ```
 struct TaskPageReport: Sendable {
-    /// The result of applying a report to the ledger.
-    struct Effects {
-        let change: TaskLedger.Change
-        /// The task's new requests, and those beyond its budget.
-        var found: [FrontierStore.Found] = []
-        /// The links that the task had already.
-        var known: Int = 0
-    }
-
     /// The page's task. If the tag has no page number, this is the task's only page.
     var tag: TaskTag
     var outcome: TaskPage
     /// Whether the first link takes the page's place.
     var hasNext: Bool = false
     /// The page's links, each with an identity. A free one does not count towards the page budget.
-    var links: [(candidate: FrontierStore.Candidate, isFree: Bool)] = []
+    var links: [(candidate: QueueCandidate, isFree: Bool)] = []
 
     /// Ends the page, and makes its new links requests of the task.
-    func apply(to ledger: TaskLedger, pagesMax: Int, _ frontier: FrontierStore, _ batch: inout StoreBatch)
-        throws(StoreError) -> Effects
+    func apply(
+        to ledger: TaskLedger, pagesMax: Int, _ batch: inout StoreBatch, _ effects: inout CommitEffects
+    )
+        throws(StoreError) -> TaskLedger.Change
     {
-        guard let number = tag.page else {
-            return Effects(change: ledger.endOnlyPage(outcome, of: tag, &batch))
-        }
-        var (outcome, found, known) = (outcome, [FrontierStore.Found](), 0)
+        guard let number = tag.page else { return ledger.endOnlyPage(outcome, of: tag, &batch) }
+        var outcome = outcome
         let change = try ledger.endPage(number, of: tag, &batch) { pages, batch in
             var child = tag
             for (index, link) in links.enumerated() {
@@ -46,21 +37,21 @@ struct TaskPageReport: Sendable {
                     // A started task goes before new ones, which could otherwise keep it from ever ending.
                     if candidate.priority < RequestOwnership.urgentPriority - 1 { candidate.priority += 1 }
                     if isNext { (outcome.error, outcome.flags) = ("", outcome.flags.union(.replaced)) }
-                    found.append((candidate, nil))
+                    effects.found.append((candidate, nil))
                 case .duplicate:
                     if isNext { outcome.noteRedirectToKnownPage() }
-                    known += 1
+                    effects.known += 1
                 case .overBudget:
                     outcome.noteLimit()
-                    found.append((candidate, .budget))
+                    effects.found.append((candidate, .budget))
                 }
             }
             return outcome
         }
         if outcome.warnings.contains(TaskPage.limitCode) {
-            frontier.warn(.taskPageLimit(tag.id, pagesMax: pagesMax), &batch)
+            effects.warnings.append(.taskPageLimit(tag.id, pagesMax: pagesMax))
         }
-        return Effects(change: change, found: found, known: known)
+        return change
     }
 
     func encoded(_ modules: ModuleNumbers) -> [UInt8] {
@@ -74,15 +65,14 @@ struct TaskPageReport: Sendable {
         writer.blob(links.map { $0.isFree ? 1 : 0 })
         writer.blob(
             TransferRow.value(.links(links.map { ($0.candidate, nil) }), parentLog: 0) {
-                FrontierStore.frontierRow(
-                    $0, RequestTries(), notBefore: $0.payload.request.notBefore, modules)
+                modules.row(of: $0, notBefore: $0.payload.request.notBefore)
             })
         return writer.bytes
     }
 }
 
 extension TaskPageReport {
-    init(_ bytes: [UInt8], for frontier: FrontierStore) throws(RowError) {
+    init(_ bytes: [UInt8], _ modules: ModuleNumbers) throws(RowError) {
         var reader = unsafe RowReader(bytes.span.bytes)
         tag = TaskTag(id: try reader.text(), metaJSON: try reader.text())
         let page = try reader.number()
@@ -92,7 +82,7 @@ extension TaskPageReport {
         let areFree = try reader.blob()
         let rows = try TransferRow(try reader.part(try reader.count())).links
         guard rows.count == areFree.count else { throw RowError(reason: "a link is missing", offset: 0) }
-        for (link, isFree) in zip(rows, areFree) { links.append((try frontier.link(link.row), isFree == 1)) }
+        for (link, isFree) in zip(rows, areFree) { links.append((try modules.link(link.row), isFree == 1)) }
     }
 }
 

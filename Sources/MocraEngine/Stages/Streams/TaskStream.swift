@@ -23,8 +23,8 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     let ownership: RequestOwnership
     /// Nil unless the run is sharded.
     private let shards: ShardMap?
-    private let context: RunContext
-    private let durable: DurableRun
+    private let context: FeatureContext
+    let store: FeatureStore
     private let standing: StandingRun
     /// The hosts that a task may visit beside its own. Nil if the module's scope applies instead.
     private let sharedHosts: Set<Substring>?
@@ -35,77 +35,78 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     private let state: Mutex<State> = Mutex(State())
 
     /// Nil unless the run is a standing run.
-    static func open(_ context: RunContext, _ run: RunOptions) async throws(EngineError) -> TaskStream? {
+    static func open(_ context: FeatureContext, _ run: RunOptions) async throws(EngineError) -> TaskStream? {
         guard let standing = run.standing else { return nil }
         let module = context.modules[0]
-        guard let durable = context.durable, context.modules.count == 1, module.changes == nil else {
+        guard let store = context.store, context.modules.count == 1, module.changes == nil else {
             throw .moduleStep(
                 module: module.name, step: "stream",
                 reason: "it needs a persistent run of this module alone, which does not track changes")
         }
         do throws(SinkError) {
-            try context.routing.checkResults(of: module)
+            try context.outputs.routing.checkResults(of: module)
         } catch {
             throw .sink(error)
         }
         let options = module.stream ?? TaskStreamOptions()
         do throws(StoreError) {
-            var results = try TaskResultRows(durable.frontier.store, retention: options.retention)
-            if let advanced = try await advance(results, durable) { results = advanced }
-            return try TaskStream(context, durable, options, standing, results)
+            var results = try TaskResultRows(store.rows, retention: options.retention)
+            if let advanced = try await advance(results, store) { results = advanced }
+            return try TaskStream(context, store, options, standing, results)
         } catch {
             throw .store(error)
         }
     }
 
     private init(
-        _ context: RunContext, _ durable: DurableRun, _ options: TaskStreamOptions, _ standing: StandingRun,
+        _ context: FeatureContext, _ store: FeatureStore, _ options: TaskStreamOptions,
+        _ standing: StandingRun,
         _ results: TaskResultRows
     ) throws(StoreError) {
         self.context = context
-        self.durable = durable
+        self.store = store
         self.options = options
         self.standing = standing
         (pagesMax, ownership) = (min(options.maxPages, standing.pagesMax ?? .max), context.urlRules.ownership)
-        shards = durable.frontier.outbox.remote?.map
+        shards = store.shards
         let backlogMax = (max(1, options.maxBacklog) - 1) / (shards?.count ?? 1) + 1
         var share = BacklogShareMachine(backlogMax: backlogMax)
-        try TaskRows(store: durable.frontier.store).forEachHost { share.opened($0, host: $1) }
+        try TaskRows(store: store.rows).forEachHost { share.opened($0, host: $1) }
         backlog = Mutex(share)
         sharedHosts = context.modules[0].taskRules.keptInScope.map { Set($0.map(\.host)) }
-        rows = TaskRows(store: durable.frontier.store)
+        rows = TaskRows(store: store.rows)
         refusals = try TaskRefusals(rows)
         // A shard's tasks are acknowledged once its journal has them.
         uploadingSinks =
             shards == nil ? context.plan.itemSinks.compactMap { $0 as? any ItemUploadingSink } : []
         var source: ItemBatch.Source?
         // A disabled sink has a name, but takes nothing.
-        if let name = options.resultSink, context.routing.names.contains(name) {
+        if let name = options.resultSink, context.outputs.routing.names.contains(name) {
             source = ItemBatch.Source(
                 run: context.run, page: context.modules[0].stepIdentities[0], hasCrawlFields: false)
             source?.route = [name]
         }
-        ledger = try TaskLedger(rows, results, resultSource: source, lastSequence: durable.outbox.openedAt)
+        ledger = try TaskLedger(rows, results, resultSource: source, lastSequence: store.outbox.openedAt)
         // The shards of a cluster share their sinks, and a task's items and result may be on different ones.
         guard shards == nil else { return }
-        let resultIndex = options.resultSink.flatMap(context.routing.names.firstIndex)
+        let resultIndex = options.resultSink.flatMap(context.outputs.routing.names.firstIndex)
         for case (let index, let sink as any ServerSink) in context.plan.itemSinks.enumerated()
         where index != resultIndex {
             sink.sender.refused.observe { [refusals] in refusals.add(item: $0) }
         }
-        durable.outbox.positionRows.callback = refusals.store
+        store.outbox.positionRows.callback = refusals.store
         if let resultIndex {
-            durable.outbox.follower.callback = (resultIndex, refusals.amend)
+            store.outbox.follower.callback = (resultIndex, refusals.amend)
         }
     }
 
-    var intake: TaskIntake { TaskIntake(stream: self, context: context, durable: durable) }
+    var intake: TaskIntake { TaskIntake(stream: self, context: context) }
 
     var isCancelled: Bool { hasCancelled.load(ordering: .acquiring) }
 
     /// The last outbox row that all sinks have. A part that waits on this disk for its upload does not count.
     var deliveredSequence: UInt64 {
-        uploadingSinks.isEmpty ? durable.outbox.deliveredSequence : state.withLock { $0.uploadedSequence }
+        uploadingSinks.isEmpty ? store.outbox.deliveredSequence : state.withLock { $0.uploadedSequence }
     }
 
     // MARK: Pages
@@ -144,7 +145,7 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     }
 
     /// Whether a task stays on its own site. Its URL may redirect anywhere.
-    func isInScope(_ link: FrontierStore.Candidate, home: String) -> Bool {
+    func isInScope(_ link: QueueCandidate, home: String) -> Bool {
         guard let sharedHosts, !link.isUnscoped, !link.payload.isStart else { return true }
         let host = link.url.host
         return host == home || host == "www." + home || "www." + host == home || sharedHosts.contains(host)
@@ -159,40 +160,38 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     }
 
     /// Applies a page's report in this batch, or sends it to its task's shard and returns nil.
-    func settle(_ report: TaskPageReport, _ frontier: FrontierStore, _ batch: inout StoreBatch)
-        throws(StoreError) -> TaskPageReport.Effects?
+    func settle(_ report: TaskPageReport, _ batch: inout StoreBatch, _ effects: inout CommitEffects)
+        throws(StoreError) -> TaskLedger.Change?
     {
         guard shards != nil, let shard = otherShard(of: report.tag.key) else {
-            return try report.apply(to: ledger, pagesMax: pagesMax, frontier, &batch)
+            let change = try report.apply(to: ledger, pagesMax: pagesMax, &batch, &effects)
+            effects.records = change.result
+            return change
         }
-        frontier.outbox.send(note: report.encoded(frontier.modules), to: shard, &frontier.counts, &batch)
+        effects.notes.append((report.encoded(store.modules), shard))
         return nil
     }
 
-    func apply(_ notes: [[UInt8]], _ frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError)
-        -> ShardNoteEffects
+    func apply(_ notes: [[UInt8]], _ batch: inout StoreBatch, _ effects: inout CommitEffects)
+        throws(StoreError)
+        -> @Sendable () -> Void
     {
-        var (all, changes) = (ShardNoteEffects(), [TaskLedger.Change]())
+        var changes: [TaskLedger.Change] = []
         for note in notes {
             let report: TaskPageReport
             do throws(RowError) {
-                report = try TaskPageReport(note, for: frontier)
+                report = try TaskPageReport(note, store.modules)
             } catch {
-                throw .corrupt(
-                    path: frontier.store.path, reason: "a task's page from another shard: \(error)")
+                throw .corrupt(path: store.rows.path, reason: "a task's page from another shard: \(error)")
             }
-            let effects = try report.apply(to: ledger, pagesMax: pagesMax, frontier, &batch)
-            all.found += effects.found
-            all.known += effects.known
-            changes.append(effects.change)
+            changes.append(try report.apply(to: ledger, pagesMax: pagesMax, &batch, &effects))
         }
         let results = changes.compactMap(\.result)
         if let first = results.first {
-            all.records = ItemBatch(lines: results.flatMap(\.lines), count: results.count)
-            all.records?.source = first.source
+            effects.records = ItemBatch(lines: results.flatMap(\.lines), count: results.count)
+            effects.records?.source = first.source
         }
-        all.written = { [self, changes] in for change in changes { written(change, sequence: 0) } }
-        return all
+        return { [self, changes] in for change in changes { written(change, sequence: 0) } }
     }
 
     /// Called once a task's commit is on disk. Updates the backlog, and writes the task's result if that is
@@ -204,42 +203,39 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     }
 
     private func endTask(_ key: TaskKey) {
-        commit { [ledger] _, batch throws(StoreError) in try ledger.endTask(key, &batch) }
+        commit { [ledger] batch, effects throws(StoreError) in
+            let change = try ledger.endTask(key, &batch)
+            effects.records = change?.result
+            return change
+        }
     }
 
-    private func commit(
-        _ body: @escaping @Sendable (FrontierStore, inout StoreBatch) throws(StoreError) -> TaskLedger.Change?
-    ) {
-        let change = Box<TaskLedger.Change>()
-        durable.submitRecords { frontier, batch throws(StoreError) in
-            change.value = try body(frontier, &batch)
-            return change.value?.result
-        } then: { [self] sequence in
-            if let change = change.value { written(change, sequence: sequence) }
+    private func commit(_ body: @escaping FeatureChange<TaskLedger.Change?>) {
+        store.submit(body) { [self] change, sequence in
+            if let change { written(change, sequence: sequence) }
         }
     }
 
     // MARK: The run
 
-    func start(_ lanes: [CrawlLane], _ context: RunContext) {
+    func start(_ services: RunServices) {
         // A sharded run stays open while any of its shards has work or has had a batch.
         if shards == nil { hold() }
-        cancelIfAsked(lanes)
+        cancelIfAsked(services)
         do throws(StoreError) {
             for key in try rows.tasksWithoutOpenPages() { endTask(key) }
             for lost in try rows.lostPages() {
-                commit { [self] frontier, batch throws(StoreError) in
+                commit { [self] batch, effects throws(StoreError) in
                     batch.delete(.meta, lost.row)
-                    return try settle(TaskPageReport(tag: lost.tag, outcome: lost.page), frontier, &batch)?
-                        .change
+                    return try settle(TaskPageReport(tag: lost.tag, outcome: lost.page), &batch, &effects)
                 }
             }
         } catch {
-            context.coordinator.end(.failed(.store(error)))
+            context.fail(.store(error))
         }
         let upkeep = Task {
             async let following: Void = self.followUploads()
-            await self.keepUp(lanes)
+            await self.keepUp(services)
             await following
         }
         state.withLock { $0.upkeep = upkeep }
@@ -259,7 +255,7 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     func hold() {
         state.withLock { state in
             state.busyAt = .now()
-            if state.hold == nil, !state.isClosed { state.hold = RunHold(context.coordinator) }
+            if state.hold == nil, !state.isClosed { state.hold = context.hold() }
         }
     }
 
@@ -271,20 +267,20 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
 
     private func release() { state.withLock { $0.hold.take() }?.release() }
 
-    private func cancelIfAsked(_ lanes: [CrawlLane]) {
+    private func cancelIfAsked(_ services: RunServices) {
         guard standing.isCancelling(), !hasCancelled.exchange(true, ordering: .releasing) else { return }
-        for lane in lanes { lane.post { $0.dropAllHosts() } }
+        services.withdrawAll()
     }
 
     /// Deletes expired results, and lets an idle or cancelled run complete.
-    private func keepUp(_ lanes: [CrawlLane]) async {
+    private func keepUp(_ services: RunServices) async {
         while (try? await Ticks.next(every: .seconds(1))) != nil {
-            cancelIfAsked(lanes)
+            cancelIfAsked(services)
             if isCancelled { close() }
             do throws(StoreError) {
-                if let results = try await Self.advance(ledger.results, durable) { ledger.results = results }
+                if let results = try await Self.advance(ledger.results, store) { ledger.results = results }
             } catch {
-                return context.coordinator.end(.failed(.store(error)))
+                return context.fail(.store(error))
             }
             await storeRefusals()
             if ledger.openCount > 0 { state.withLock { $0.busyAt = .now() } }
@@ -296,17 +292,17 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     private func storeRefusals() async {
         guard !refusals.isEmpty else { return }
         do throws(StoreError) {
-            try await durable.writer.commit { [self] batch throws(StoreError) in
-                try refusals.settle(ledger, deliveredSequence: durable.outbox.deliveredSequence, &batch)
+            try await store.write { [self] batch throws(StoreError) in
+                try refusals.settle(ledger, deliveredSequence: store.outbox.deliveredSequence, &batch)
             }
         } catch {
-            context.coordinator.end(.failed(.store(error)))
+            context.fail(.store(error))
         }
     }
 
     private func followUploads() async {
         while !uploadingSinks.isEmpty, (try? await Ticks.next(every: .milliseconds(250))) != nil {
-            let sequence = durable.outbox.deliveredSequence
+            let sequence = store.outbox.deliveredSequence
             for sink in uploadingSinks {
                 // The outbox reports a sink's failure.
                 guard (try? await sink.waitForUpload(of: sink.lastPart())) != nil else { return }
@@ -315,12 +311,12 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         }
     }
 
-    private static func advance(_ results: TaskResultRows, _ durable: DurableRun) async throws(StoreError)
+    private static func advance(_ results: TaskResultRows, _ store: FeatureStore) async throws(StoreError)
         -> TaskResultRows?
     {
         var changes = StoreBatch()
         guard let next = results.advanced(to: .now(), &changes) else { return nil }
-        try await durable.writer.commit { [changes] in $0.append(contentsOf: changes) }
+        try await store.write { [changes] in $0.append(contentsOf: changes) }
         return next
     }
 }

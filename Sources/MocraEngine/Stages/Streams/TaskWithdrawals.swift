@@ -68,11 +68,8 @@ final class WithdrawalCommit: CommitParticipant {
 
     init(_ key: TaskKey, _ stream: TaskStream) { (self.key, self.stream) = (key, stream) }
 
-    func join(_ commit: PageCommit, _ frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError)
-        -> ItemBatch?
-    {
+    func join(_ page: QueueCandidate, _ batch: inout StoreBatch, _ effects: inout CommitEffects) {
         TaskRows.delete(key, pages: EmptyCollection(), &batch)
-        return nil
     }
 
     func commitWasWritten(lastSequence: UInt64) {

@@ -5,7 +5,7 @@ final class Traps: Feature {
     private let guardsTraps: Bool
 
     /// Nil if all modules are lists, which follow no links.
-    init?(_ context: RunContext) {
+    init?(_ context: FeatureContext) {
         guard !context.modules.allSatisfy(\.isList) else { return nil }
         guardsTraps = context.limits.frontier.guardsTraps
     }

@@ -31,10 +31,10 @@ final class UsageFiles: Sendable {
 
     private static let tdmRepBytesMax: Int = 1 << 20
 
-    private let context: RunContext
+    private let context: FeatureContext
     private let cache: UsageFileCache
 
-    init(_ context: RunContext, cache: UsageFileCache) { (self.context, self.cache) = (context, cache) }
+    init(_ context: FeatureContext, cache: UsageFileCache) { (self.context, self.cache) = (context, cache) }
 
     /// The cached usage rules of the URL's origin. Nil if a file must be fetched first.
     func cached(for url: WebURL, _ purposes: [UsagePurpose]) -> OriginUsage? {
@@ -118,7 +118,7 @@ final class UsageFiles: Sendable {
         if Redirects.statuses.contains(status),
             let target = download.header("location").flatMap({ Redirects.target(of: $0, from: url) })
         {
-            let ticket = RobotsFetcher(context: context).withCookies(
+            let ticket = RobotsFetcher.withCookies(
                 RobotsTicket(origin: url.origin), of: download)
             entry = .redirect(to: target, cookies: ticket.cookies)
         } else if (200..<300).contains(status) {
@@ -133,7 +133,7 @@ final class UsageFiles: Sendable {
                 if isInvalid, download.isTruncated { return nil }
             }
         }
-        cache.store(entry, for: key(file, url), freshMs: RobotsFetcher(context: context).freshMs(download))
+        cache.store(entry, for: key(file, url), freshMs: RobotsFetcher.freshMs(download))
         return (entry, isInvalid)
     }
 
@@ -213,7 +213,7 @@ final class UsageFiles: Sendable {
         let url = ticket.url
         var request = FetchRequest(url)
         if let cookies = ticket.cookieHeader { request.headers.append(HeaderField("Cookie", cookies)) }
-        request.usesSearchDomains = context.coordinator.isSeedHost(url.host)
+        request.usesSearchDomains = context.seeds.isSeedHost(url.host)
         request.timeoutMs = context.limits.frontier.robotsTimeoutMs
         request.bodyBytesMax = file == .robots ? RobotsParser.bytesMax + 1 : Self.tdmRepBytesMax
         request.resendsOverFreshConnection = context.plan.configuration.politeness.delayMs == 0

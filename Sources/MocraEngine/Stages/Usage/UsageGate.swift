@@ -19,7 +19,7 @@ final class UsageGate: Feature, FetchStage, SendStage, ResponseStage, SideRespon
     /// otherwise.
     private static let turnMsMax: Int = 5_000
 
-    let context: RunContext
+    let context: FeatureContext
     /// By module.
     let purposes: [[UsagePurpose]]
     /// For the responses that belong to no module.
@@ -28,7 +28,7 @@ final class UsageGate: Feature, FetchStage, SendStage, ResponseStage, SideRespon
     /// By lane.
     private let notes: Mutex<[PageNotes<Note>]>
 
-    init?(_ context: RunContext, _ options: RunOptions) {
+    init?(_ context: FeatureContext, _ options: RunOptions) {
         let usage = context.plan.configuration.usage
         guard !usage.purposes.isEmpty || context.modules.contains(where: { !$0.purposes.isEmpty }) else {
             return nil
@@ -138,7 +138,9 @@ final class UsageGate: Feature, FetchStage, SendStage, ResponseStage, SideRespon
     private func verdict(after failure: UsageFiles.Failure, _ attempt: Attempt) -> Verdict {
         let (retries, kind) = (attempt.entry.retries, failure.cause.kind)
         let message = "usage preferences are unknown: \(failure.url.href): \(failure.cause.message)"
-        guard retries < attempt.page.request.maxRetries ?? context.classifier.errors.policy.requestMaxRetries
+        guard
+            retries < attempt.page.request.maxRetries
+                ?? context.retries.classifier.errors.policy.requestMaxRetries
         else {
             attempt.gaps.add(.usageUnknown(failure.url, reason: failure.cause.message))
             return .deadLetter(kind, message)
@@ -236,7 +238,7 @@ final class UsageGate: Feature, FetchStage, SendStage, ResponseStage, SideRespon
             run: context.run, module: module.name, node: node.key, depth: attempt.entry.depth,
             parent: page.parent,
             redirectChain: page.redirectChain, at: .now(), fetchMs: attempt.record.fetchMs,
-            moduleCache: context.cache)
+            moduleCache: context.plan.cache)
         do {
             // Both steps are built in, so they need no deadline.
             attempt.output = try await node.handleFailure(

@@ -16,10 +16,10 @@ struct ArchiveRefetch: Sendable {
     let archive: RunArchive
     let uploads: ArchiveUploads
     let usage: UsageGate?
-    let lane: CrawlLane
-    let context: RunContext
+    let services: RunServices
+    let context: FeatureContext
 
-    private var durable: DurableRun { uploads.durable }
+    private var store: FeatureStore { uploads.store }
 
     /// Settles the parts that earlier engines have left unconfirmed.
     func run(_ parts: [OutputPages]) async throws(EngineError) {
@@ -48,7 +48,7 @@ struct ArchiveRefetch: Sendable {
 
     private func waitForCommits() async throws(EngineError) {
         do throws(StoreError) {
-            _ = try await durable.admit(to: 0, on: nil) { _, _ in FrontierStore.Admission() }
+            try await store.waitForStart()
         } catch {
             throw .store(error)
         }
@@ -56,10 +56,10 @@ struct ArchiveRefetch: Sendable {
 
     private func read(_ part: OutputPages, after last: OutputPage?) async throws(EngineError) -> [OutputPage]
     {
-        guard await !lane.isStopping else { return [] }
+        guard await !services.isStopping() else { return [] }
         do throws(StoreError) {
-            return try await BlockingPool.disk.run { [store = durable.frontier.store] () throws(StoreError) in
-                try part.read(after: last, limit: Self.batchPages, in: store)
+            return try await BlockingPool.disk.run { [rows = store.rows] () throws(StoreError) in
+                try part.read(after: last, limit: Self.batchPages, in: rows)
             }
         } catch {
             throw .store(error)
@@ -96,20 +96,20 @@ struct ArchiveRefetch: Sendable {
             if let problem { uploads.output.log("\(page.url) is missing from the archive: \(problem)") }
             var moved = page
             moved.node = uploads.output.node
-            durable.submit { [uploads, moved] frontier, batch throws(StoreError) in
+            store.submit { [uploads, moved] batch, effects in
                 part.remove(page, &batch)
-                if let warning { frontier.warn(warning, &batch) } else { uploads.add(moved, &batch) }
+                if let warning { effects.warnings.append(warning) } else { uploads.add(moved, &batch) }
             }
         }
     }
 
     /// Fetches a page, with retries.
     private func fetch(_ page: OutputPage) async -> Outcome {
-        let candidate: FrontierStore.Candidate?
+        let candidate: QueueCandidate?
         do throws(StoreError) {
-            candidate = try page.candidate(in: durable.frontier)
+            candidate = try page.candidate(store.modules, in: store.rows)
         } catch {
-            context.coordinator.end(.failed(.store(error)))
+            context.fail(.store(error))
             return .interrupted
         }
         guard let candidate else { return .refused("its request cannot be repeated") }
@@ -121,10 +121,11 @@ struct ArchiveRefetch: Sendable {
             isArchived.value = !writes.isEmpty
             return writes
         }
-        let client = RefetchClient(
-            context: context, page: candidate.payload, earlierStatus: page.status, recorder: recorder
-        ) { await loadUsage(of: candidate.payload, $0) }
-        let outcome = await client.fetch(on: lane)
+        let outcome = await services.refetch(
+            candidate.payload, earlierStatus: page.status, recorder: recorder
+        ) {
+            await loadUsage(of: candidate.payload, $0)
+        }
         return outcome == .fetched && isArchived.value != true
             ? .refused("its publisher has reserved it") : outcome
     }

@@ -298,6 +298,6 @@ public struct ArchiveReplay: Sendable {
         func value(_ name: String) -> String? { crawl.first { $0.name == name }?.value }
         return PageRobotsPolicy(
             obeysDirectives: value("robots") != RobotsMode.ignore.rawValue,
-            productToken: RunContext.productToken(of: value("http-header-user-agent") ?? "mocra"))
+            productToken: RunPoliteness.productToken(of: value("http-header-user-agent") ?? "mocra"))
     }
 }

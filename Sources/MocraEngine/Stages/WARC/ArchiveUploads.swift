@@ -8,7 +8,7 @@ import Synchronization
 /// Isolation: any thread.
 final class ArchiveUploads: Sendable {
     let output: PartOutput
-    let durable: DurableRun
+    let store: FeatureStore
     private let sinks: [any ArchiveUploadingSink]
     /// The parts that have rows, each until its upload. They are in `queue` too.
     private let waiting: Mutex<Set<OutputPages>> = Mutex([])
@@ -16,21 +16,21 @@ final class ArchiveUploads: Sendable {
     private let producer: AsyncStream<OutputPages>.Continuation
 
     /// Nil unless a shard has archives that upload.
-    init?(_ context: RunContext, _ output: PartOutput?) {
-        guard let output, let durable = context.durable else { return nil }
+    init?(_ context: FeatureContext, _ output: PartOutput?) {
+        guard let output, let store = context.store else { return nil }
         let sinks = context.plan.sinks.compactMap { $0 as? any ArchiveUploadingSink }
         guard !sinks.isEmpty else { return nil }
         self.output = output
-        self.durable = durable
+        self.store = store
         self.sinks = sinks
         (queue, producer) = AsyncStream.makeStream()
     }
 
     /// Makes the commit that ends a page add its row.
     func track(_ attempt: Attempt, turn: ArchivedFacts.Turn?) {
-        var page = output.page(attempt, attempt.page, durable.frontier.modules)
+        var page = output.page(attempt, attempt.page, store.modules)
         page.turn = turn
-        attempt.changes.append { [self, page] _, batch, _ in add(page, &batch) }
+        attempt.changes.append { [self, page] batch, _ in add(page, &batch) }
     }
 
     /// Adds the row of a page that the archives have written. Isolation: the store thread.
@@ -67,7 +67,7 @@ final class ArchiveUploads: Sendable {
                 throw .sink(error)
             }
             do throws(StoreError) {
-                try await durable.writer.commit { [self] batch in
+                try await store.write { [self] batch in
                     // A page that commits after this adds its part again.
                     waiting.withLock { _ = $0.remove(pages) }
                     pages.removeAll(&batch)
@@ -80,8 +80,7 @@ final class ArchiveUploads: Sendable {
 
     /// Starts the upload of the open parts that have pages of this shard. Call it after the last page.
     func finish() async {
-        // Waits for the commits that no worker waits for.
-        _ = await durable.counts()
+        await store.flush()
         for pages in waiting.withLock({ $0 }) {
             for (sink, part) in zip(sinks, pages.parts) { sink.flush(part: part) }
         }

@@ -17,17 +17,17 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
     private let hold: OutputHold?
     private let isDurable: Bool
     private let languages: LanguageDetector?
-    private let politeness: RunPoliteness
+    private let context: FeatureContext
     /// Nil unless a shard has archives that upload.
     private let uploads: ArchiveUploads?
     private let refetch: Mutex<Task<Void, Never>?> = Mutex(nil)
 
-    init?(_ context: RunContext, _ usage: UsageGate?, _ output: PartOutput?) {
+    init?(_ context: FeatureContext, _ usage: UsageGate?, _ output: PartOutput?) {
         guard context.plan.recordsResponses else { return nil }
         self.usage = usage
-        politeness = context.politeness
+        self.context = context
         uploads = ArchiveUploads(context, output)
-        (hold, isDurable) = (context.outputHold, context.durable != nil)
+        (hold, isDurable) = (context.outputs.hold, context.store != nil)
         let configuration = context.plan.configuration
         (sinks, modules) = (context.plan.sinks.compactMap { $0 as? any ArchiveSink }, context.modules)
         uploadingSinks = sinks.map { $0 as? any ArchiveUploadingSink }
@@ -47,24 +47,24 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         pipeline.sideResponse.append(self)
     }
 
-    func start(_ lanes: [CrawlLane], _ context: RunContext) {
+    func start(_ services: RunServices) {
         guard let uploads else { return }
         let parts: [OutputPages]
         do throws(StoreError) {
-            parts = try OutputPages.unconfirmed(in: uploads.durable.frontier.store)
+            parts = try OutputPages.unconfirmed(in: uploads.store.rows)
         } catch {
-            return context.coordinator.end(.failed(.store(error)))
+            return context.fail(.store(error))
         }
         guard !parts.isEmpty else { return }
         let job = ArchiveRefetch(
-            archive: self, uploads: uploads, usage: usage, lane: lanes[0], context: context)
-        let hold = RunHold(context.coordinator)
+            archive: self, uploads: uploads, usage: usage, services: services, context: context)
+        let hold = context.hold()
         uploads.output.refetches.store(true, ordering: .releasing)
         let task = Task {
             do throws(EngineError) {
                 try await job.run(parts)
             } catch {
-                context.coordinator.end(.failed(error))
+                context.fail(error)
             }
             uploads.output.refetches.store(false, ordering: .releasing)
             hold.release()
@@ -100,7 +100,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
 
     /// Archives the new response of a page whose record was lost. Returns no writes if it is reserved.
     func add(
-        _ download: consuming Download, for request: FetchRequest, refetchOf page: FrontierStore.Candidate,
+        _ download: consuming Download, for request: FetchRequest, refetchOf page: QueueCandidate,
         turn: ArchivedFacts.Turn?
     ) -> [Attempt.Write] {
         if let usage, !usage.permitsArchiving(download, from: request.url, nil) { return [] }
@@ -110,7 +110,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         facts.wireBytes = download.wireBytes
         let response = Response(
             download, pending: page.payload, depth: page.depth, fetchMs: facts.fetchMs, fetchedAt: .now(),
-            robotsPolicy: politeness.pageRobots[page.payload.moduleIndex])
+            robotsPolicy: context.politeness.pageRobots[page.payload.moduleIndex])
         return add(archived(response, facts), request)
     }
 

@@ -2,7 +2,7 @@ import MocraFastPath
 import Synchronization
 
 /// Applies a run's block lists and pattern files to its lanes whenever they change.
-final class ListWatch: Feature {
+final class ListWatch: Sendable {
     private let plan: RunPlan
     private let task: Mutex<Task<Void, Never>?> = Mutex(nil)
 
@@ -10,8 +10,6 @@ final class ListWatch: Feature {
         guard context.plan.blockLists != nil || context.plan.filter.hasLists else { return nil }
         plan = context.plan
     }
-
-    func addStages(to pipeline: Pipeline) {}
 
     func start(_ lanes: [CrawlLane], _ context: RunContext) {
         let (plan, storage) = (plan, context.storage)

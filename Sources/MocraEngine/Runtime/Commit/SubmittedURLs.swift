@@ -1,0 +1,33 @@
+import MocraFastPath
+
+/// The URLs that a lane's pages have recently submitted to the store, which need not be submitted again.
+struct SubmittedURLs: SeenFilter {
+    private var cache: SeenCache
+    private let hasDepthLimit: Bool
+
+    init(_ limits: RunLimits) {
+        cache = SeenCache(bytesMax: 0)
+        hasDepthLimit = limits.frontier.maxDepth != nil
+    }
+
+    /// The cache may grow to a thirty-second of the memory for the lane's queued URLs.
+    mutating func setBudget(_ urls: Int) { cache.bytesMax = urls * RunContext.heldBytes / 32 }
+
+    /// Records the URL at once: the store commits a lane's pages in order, so later ones may drop it.
+    mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool {
+        guard let knownDepth = cache.record(identity, depth: depth) else { return false }
+        return !hasDepthLimit || knownDepth <= depth
+    }
+}
+
+/// Drops the duplicates within one list of requests. Such a list may commit on another partition, so it must
+/// not use `SubmittedURLs`: a page could drop a URL and commit before the list does.
+struct ListedURLs: SeenFilter {
+    private var depths: [URLFingerprint: Int] = [:]
+
+    mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool {
+        if let known = depths[identity], known <= depth { return true }
+        depths[identity] = depth
+        return false
+    }
+}

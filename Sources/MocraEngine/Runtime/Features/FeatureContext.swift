@@ -1,0 +1,78 @@
+import MocraFastPath
+
+/// What a feature may read about its run, and may ask of it from any thread.
+final class FeatureContext: Sendable {
+    /// Nil for an in-memory run.
+    let store: FeatureStore?
+    private let context: RunContext
+
+    init(_ context: RunContext) {
+        self.context = context
+        store = context.durable.map(FeatureStore.init)
+    }
+
+    // MARK: What the run is
+
+    var run: RunIdentifier { context.run }
+    /// Empty for a run without an account.
+    var account: String { context.account }
+    var plan: RunPlan { context.plan }
+    var modules: [CompiledModule] { context.modules }
+    var seeds: RunSeeds { context.seeds }
+    var urlRules: URLRules { context.urlRules }
+    var redirects: RedirectRules { RedirectRules(context: context) }
+    var limits: RunLimits { context.limits }
+    var politeness: RunPoliteness { context.politeness }
+    var sessions: RunSessions { context.sessions }
+    var retries: RunRetries { context.retries }
+    var outputs: RunOutputs { context.outputs }
+    var marks: RunMarks { context.telemetry.marks }
+    var shard: ShardParts { context.shard }
+    var isShard: Bool { context.lifeCycle.isReplicated }
+    /// False for a shard that only delivers its items.
+    var startsWork: Bool { context.lifeCycle.startsWork }
+
+    func hasStep(where isMatch: (StepRules) -> Bool) -> Bool {
+        modules.contains { $0.nodes.contains { $0.rules.map(isMatch) == true } }
+    }
+
+    /// Whether a module's hosts and the operator's URL patterns include the URL.
+    func isInScope(_ url: WebURL, module: Int, isSeed: Bool) -> Bool {
+        context.isInScope(url, module: module, isSeed: isSeed)
+    }
+
+    /// Prepares requests for `CommitEffects.found`.
+    func makeCandidateBuilder() -> CandidateBuilder { CandidateBuilder(context, filtersOnlyLane: nil) }
+
+    // MARK: How it is going
+
+    var isPaused: Bool { context.isPaused }
+    var stopCause: RunCoordinator.StopCause? { context.coordinator.stopCause }
+    var hasEnded: Bool { context.coordinator.hasEnded }
+    /// Whether the run has work that it cannot do now: approvals, a suspended module or an absent shard.
+    var hasWorkSetAside: Bool {
+        context.storage.suspensions.waiting > 0 || context.errorWatch.holdsAny
+            || context.durable?.frontier.absent.isEmpty == false
+    }
+
+    /// How the run has ended. For `Feature.stop` only.
+    func end() async -> RunCoordinator.End { await context.coordinator.waitForEnd() }
+
+    // MARK: Services
+
+    func fail(_ error: EngineError) { context.coordinator.end(.failed(error)) }
+
+    /// Keeps the run open. The caller has work outstanding, or the run has not begun.
+    func hold() -> RunHold { RunHold(context.coordinator) }
+
+    /// As `hold`, for any caller. Nil if the run has ended.
+    func holdFromOutside() -> RunHold? { RunHold(fromOutside: context.coordinator) }
+
+    /// Ends a module's streak of errors.
+    func succeeded(module: Int) { context.errorWatch.succeeded(module: module) }
+
+    /// Orders the requests that have no priority of their own. Call it while the feature is created.
+    func setDefaultPriority(_ priority: @escaping @Sendable (PendingRequest) -> Int) {
+        context.defaultPriority.callback = priority
+    }
+}

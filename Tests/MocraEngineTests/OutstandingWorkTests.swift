@@ -1,0 +1,37 @@
+import Testing
+
+@testable import MocraEngine
+
+@Suite struct OutstandingWorkTests {
+    private let coordinator = RunCoordinator(laneCount: 1)
+
+    @Test func `a hold that is released twice counts once`() {
+        let (first, second) = (RunHold(coordinator), RunHold(coordinator, count: 3))
+        second.release()
+        second.release()
+        #expect(coordinator.load.outstanding == 1 && !coordinator.hasEnded)
+        first.release()
+        #expect(coordinator.hasEnded)
+    }
+
+    @Test func `a hold that is dropped lets the run complete`() {
+        _ = RunHold(coordinator)
+        #expect(coordinator.hasEnded)
+    }
+
+    @Test func `work that a cancelled run drops stays outstanding`() {
+        withExtendedLifetime(RunHold(coordinator)) { coordinator.end(.cancelled) }
+        #expect(coordinator.load.outstanding == 1)
+    }
+
+    @Test func `a run completes when its queue is empty and no hold is left`() {
+        let (gauge, hold) = (WorkGauge(coordinator), RunHold(coordinator))
+        gauge.set(5)
+        hold.release()
+        gauge.set(5)
+        gauge.change(by: -2)
+        #expect(coordinator.load.outstanding == 3 && !coordinator.hasEnded)
+        gauge.set(0)
+        #expect(coordinator.hasEnded)
+    }
+}
