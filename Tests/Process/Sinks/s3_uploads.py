@@ -31,9 +31,13 @@ def has_all(store: Store, bucket: str, bodies: list[bytes]) -> bool:
 
 
 def open_uploads(store: Store, bucket: str) -> set[str]:
-    return {
-        entry["UploadId"] for entry in store.client.list_multipart_uploads(Bucket=bucket).get("Uploads", [])
-    }
+    ids: set[str] = set()
+    for entry in store.client.list_multipart_uploads(Bucket=bucket).get("Uploads", []):
+        # MinIO lists from a cache, which keeps an upload that ended while its client was killed.
+        with contextlib.suppress(store.client.exceptions.NoSuchUpload):
+            store.client.list_parts(Bucket=bucket, Key=entry["Key"], UploadId=entry["UploadId"])
+            ids.add(entry["UploadId"])
+    return ids
 
 
 def recorded_uploads(state: Path) -> set[str]:
