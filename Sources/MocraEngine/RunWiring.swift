@@ -11,7 +11,7 @@ struct RunWiring: Sendable {
     let lanes: [CrawlLane]
     /// Nil unless the run has block lists or pattern files.
     let lists: ListWatch?
-    /// Keeps the run open until its seeds or its stored work are dispatched.
+    /// Keeps the run open until its seeds or its stored work are dispatched, and a shard until it is stopped.
     private let startHold: RunHold
 
     /// Opens the run's state and prepares its modules. On an error, only the downloader is left to close.

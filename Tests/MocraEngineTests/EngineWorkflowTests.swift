@@ -310,6 +310,57 @@ struct EngineWorkflowTests {
         #expect(sink.lines.count == 1 && sink.lines[0].contains("/sum3") && summary.skips.isEmpty)
     }
 
+    private struct Unreadable: Module {
+        static let name = "unreadable"
+        var workflow: Workflow {
+            Workflow {
+                Start()
+                Merge()
+            }
+        }
+
+        struct OneWay: Codable {
+            init() {}
+            init(from decoder: any Decoder) throws { throw CancellationError() }
+        }
+
+        struct Start: Node {
+            static let key: NodeKey = "start"
+            func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] {
+                ["http://a.test/1"]
+            }
+            func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
+                var output = NodeOutput()
+                output.join(Merge.self, OneWay())
+                return output
+            }
+        }
+
+        struct Merge: JoiningNode {
+            typealias Part = OneWay
+            static let key: NodeKey = "merge"
+            static let opens = JoinRule.end
+            func generate(_ input: Joined<OneWay>, _ context: GenerateContext) async throws -> [Request] {
+                []
+            }
+            func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
+                NodeOutput()
+            }
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func `a last join whose input cannot be decoded fails the run`(isKept: Bool) async throws {
+        let engine = try Engine(configuration: quickConfiguration())
+        try engine.register(Unreadable())
+        let error = await #expect(throws: EngineError.self) {
+            try await engine.run(
+                RunOptions(), downloader: FakeDownloader(FakeSite(["http://a.test/1": .page()])),
+                store: isKept ? MemoryStore() : nil)
+        }
+        #expect(error?.description.contains("a queued step input") == true)
+    }
+
     /// Cancels the engine at random moments to simulate crashes, and resumes from the store.
     @Test(arguments: TestSize.first(1, of: 1...4 as ClosedRange<UInt64>))
     func `a repeatedly aborted workflow runs its join step once per key`(seed: UInt64) async throws {

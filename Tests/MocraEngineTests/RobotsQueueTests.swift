@@ -146,7 +146,8 @@ struct RobotsQueueTests {
     @Test func `robots.txt is not fetched once all of its host's queued URLs are skipped`() throws {
         var frontier = frontier()
         try frontier.discover("http://a.test/1")
-        #expect(frontier.machine.refuseUnstarted(.budget) == 1)
+        frontier.machine.refuseUnstarted(.budget)
+        #expect(frontier.machine.skips[.budget] == 1)
         #expect(frontier.next() == .idle)
     }
 }

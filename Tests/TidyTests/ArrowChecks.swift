@@ -90,7 +90,7 @@ enum ArrowChecks {
             only: [
                 "Sources/MocraFastPath/Envelope", "Sources/MocraCluster/Raft", "Sources/MocraCluster/Shards",
                 "Sources/MocraCluster/TLS", "Sources/MocraConnectors",
-                "Sources/MocraEngine/Fetching/Identity",
+                "Sources/MocraEngine/Stages/Identity",
             ]),
         ImportRule(module: "CCares", within: ["Sources", "Tests"], only: []),
         ImportRule(module: "CAllocationCount", within: ["Sources"], only: ["Sources/mocra-bench"]),

@@ -1,7 +1,7 @@
 import Testing
 
-/// Core page processing must not refer to features, nor features to the core's parts. `FolderOrder` covers the
-/// features' types.
+/// Core page processing must not refer to features, nor features to the core's parts. `FolderOrder` covers
+/// the features' types.
 @Suite struct PagePathTests {
     private static let root = FolderOrder.root
     private static let core = [

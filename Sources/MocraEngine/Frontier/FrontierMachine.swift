@@ -471,20 +471,17 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
 
     // MARK: The end of a budget
 
-    /// Refuses every request that was never started, now and from now on. Returns how many there were.
+    /// Refuses every request that was never started, now and from now on.
     ///
     /// Complexity: O(requests held).
-    mutating func refuseUnstarted(_ reason: SkipReason) -> Int {
+    mutating func refuseUnstarted(_ reason: SkipReason) {
         admission.closedFor = reason
-        var refused = 0
         for id in table.ids where !table[id].isLeased && table[id].starts == 0 {
             _ = settle(id)
             ledger.queued -= 1
             countSkip(reason)
-            refused += 1
         }
         for host in hosts.indices { reschedule(host) }
-        return refused
     }
 
     // MARK: Queries

@@ -207,8 +207,8 @@ final class DurableRun: Sendable {
             })
     }
 
-    /// Writes rows that the ledger does not count, without waiting, in order with the other changes of `host`.
-    /// Nil: they belong to no host.
+    /// Writes rows that the ledger does not count, without waiting, in order with the other changes of
+    /// `host`. Nil: they belong to no host.
     func write(host: Substring?, _ rows: @escaping @Sendable (inout StoreBatch) -> Void) {
         partitions.write(to: host.map(partitions.owner(ofHost:)) ?? 0) { _, batch in rows(&batch) }
     }

@@ -5,7 +5,7 @@ struct StoredPages {
     let durable: DurableRun
     let queue: StoredQueue
 
-    /// - Parameter lacksRobots: Whether the page's robots.txt could not be read.
+    /// - Parameter lacksRobots: Whether the reason is a robots.txt that could not be read.
     func filter(
         _ page: Attempt, _ reason: SkipReason, lacksRobots: Bool, _ frontier: inout LaneFrontier,
         _ statistics: inout LaneStatistics
@@ -18,7 +18,7 @@ struct StoredPages {
         }
         let commit = makeCommit(page.entry, .filtered(reason), record, &frontier, &statistics)
         (commit.changes, commit.participant) = (page.changes, page.participant)
-        commit.isRetryable = reason == .robots && lacksRobots && page.canRetryLater
+        commit.isRetryable = lacksRobots && page.canRetryLater
         // An input already has its row, and must not get a second one.
         if page.rules?.reach.carriesWork != true { commit.deferral = DeferredURLs.Reason(reason) }
         durable.settle(commit)

@@ -62,7 +62,8 @@ extension CrawlLane {
             {
                 statistics.note(seed: attempt.url, skipped: reason)
             }
-            store?.pages.filter(attempt, reason, lacksRobots: lacksRobots(id), &frontier, &statistics)
+            let isUnread = reason == .robots && lacksRobots(id)
+            store?.pages.filter(attempt, reason, lacksRobots: isUnread, &frontier, &statistics)
             frontier.refuse(id, reason)
             released(attempt)
         case .deadLetter(let kind, let message):

@@ -450,7 +450,7 @@ import MocraFastPath
     }
 
     private func filterUnstarted() {
-        _ = frontier.refuseUnstarted(.budget)
+        frontier.refuseUnstarted(.budget)
         reportQueue()
     }
 

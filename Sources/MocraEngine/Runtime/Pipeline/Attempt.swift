@@ -42,7 +42,7 @@ final class Attempt: @unchecked Sendable {
     var next: PendingRequest?
     /// Warnings about what the page's output lacks. They are dropped if the attempt leaves the page queued.
     var gaps: PageGaps = PageGaps()
-    /// Rows for the commit that ends the page. An in-memory run ignores them.
+    /// Rows for the commit that ends the page as done, skipped or failed. An in-memory run ignores them.
     var changes: [FeatureChange<Void>] = []
     /// Decides which of the page's links are new, in place of the run's seen set. It needs a persistent run.
     var participant: (any CommitParticipant)?

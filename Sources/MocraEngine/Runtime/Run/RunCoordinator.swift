@@ -227,8 +227,8 @@ final class RunCoordinator: Sendable {
     }
 }
 
-/// Keeps a run from completing until it is released. Only the first release counts, and dropping the hold
-/// releases it too, so its owner can neither hang the run nor end it early.
+/// Keeps a run from completing until it is released. Only the first release counts. Dropping the hold
+/// releases it too, so its owner cannot forget to.
 ///
 /// Isolation: any thread. A release may complete the run and call `Feature.continueRun`, so it must not
 /// happen under a feature's lock.

@@ -10,17 +10,18 @@ struct WorkflowDriver: Sendable {
     /// The joins and steps that start when nothing else is left.
     var rest: IdleSteps { IdleSteps(context.modules) { context.steps.number(module: $0, node: $1) } }
 
-    /// Sends inputs to their lanes. The caller has work outstanding.
+    /// Sends inputs to their lanes. All are outstanding before the first can finish.
     func begin(_ tasks: [(StoredStepInput, StoredStepInput.Position?)]) {
+        var inputs: [StepInput] = []
         for (task, place) in tasks {
             do {
-                let input = try StepInput(task, at: place, context)
-                lanes[input.moduleIndex % lanes.count].post(.input(input))
+                inputs.append(try StepInput(task, at: place, context))
             } catch {
                 context.coordinator.end(
                     .failed(.store(.corrupt(path: "", reason: "a queued step input: \(error)"))))
             }
         }
+        for input in inputs { lanes[input.moduleIndex % lanes.count].post(.input(input)) }
     }
 
     // MARK: The end of a run

@@ -24,14 +24,15 @@ struct StepInput: Sendable {
 }
 
 extension StepInput {
-    /// Decodes a stored input. The caller has work outstanding.
+    /// Decodes a stored input.
     ///
     /// Errors: the decoder's.
     init(_ task: StoredStepInput, at place: StoredStepInput.Position?, _ context: RunContext) throws {
         let (module, node) = context.steps.position(task.node)
+        let value = try context.modules[module].nodes[node].decode(task.input)
         self.init(
             hold: RunHold(context.coordinator), moduleIndex: module, nodeIndex: node,
-            value: try context.modules[module].nodes[node].decode(task.input), depth: task.depth,
+            value: value, depth: task.depth,
             parent: task.parent, laps: task.laps, task: place, deaths: task.deaths)
         if let lineage = task.lineage {
             self.lineage = lineage

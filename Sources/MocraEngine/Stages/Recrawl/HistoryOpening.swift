@@ -4,28 +4,28 @@ import MocraFastPath
 /// Begins or resumes a run's passes over the history of its modules.
 struct HistoryOpening {
     private let context: FeatureContext
-    private let durable: FeatureStore
+    private let runStore: FeatureStore
     private let options: RunOptions
     private let configuration: EngineConfiguration
     private(set) var warnings: [CrawlWarning] = []
     /// These apply once a page was not modified, since any other page gets its file again.
     private(set) var lostFiles: [CrawlWarning] = []
 
-    init(_ context: FeatureContext, _ durable: FeatureStore, _ options: RunOptions) {
+    init(_ context: FeatureContext, _ runStore: FeatureStore, _ options: RunOptions) {
         self.context = context
-        self.durable = durable
+        self.runStore = runStore
         self.options = options
         configuration = context.plan.configuration
     }
 
     /// The store that a run's rows are a part of.
-    static func database(of durable: FeatureStore) -> any Store {
-        (durable.rows as? RunStore)?.host.rows ?? durable.rows
+    static func database(of runStore: FeatureStore) -> any Store {
+        (runStore.rows as? RunStore)?.host.rows ?? runStore.rows
     }
 
     /// The run's stored counts, by partition.
     func counts() throws(StoreError) -> [Int: ChangeCounts] {
-        let store = durable.rows
+        let store = runStore.rows
         var rows: [Int: [UInt8]] = [:]
         try store.scanMeta(ChangeCountsRow.name) { key, value in
             let partition = Int(
@@ -41,10 +41,10 @@ struct HistoryOpening {
     /// Nil for a module that does not track changes.
     mutating func pass(of module: CompiledModule) async throws(StoreError) -> HistoryPass? {
         guard module.changes != nil else { return nil }
-        let (store, account) = (durable.rows, options.history.account)
+        let (store, account) = (runStore.rows, options.history.account)
         let root = (store as? RunStore)?.host.ownKeyPrefix ?? []
         let keys = HistoryKeys(root: root, account: account, module: module.name)
-        let reader = HistoryReader(store: Self.database(of: durable), keys: keys)
+        let reader = HistoryReader(store: Self.database(of: runStore), keys: keys)
         var header: HistoryHeader = try reader.row(keys.header) ?? HistoryHeader()
         let (lastStamp, definition) = (header.stamp, definition(of: module))
         if lastStamp != 0, header.definition != definition {
@@ -83,7 +83,7 @@ struct HistoryOpening {
         changes.put(HistoryKeys.table, keys.header, header.bytes)
         let coverage = try coverage(of: module, reader, header, isFirst: lastStamp == 0, isResumed: isResumed)
         changes.put(HistoryKeys.table, keys.coverage, coverage.bytes)
-        try await durable.write { [changes, row = own?.bytes ?? []] batch in
+        try await runStore.write { [changes, row = own?.bytes ?? []] batch in
             batch.append(unprefixed: changes)
             batch.put(.meta, PassRow.key(module: module.name), row)
         }
@@ -102,7 +102,7 @@ struct HistoryOpening {
         of module: CompiledModule, _ reader: HistoryReader, _ header: HistoryHeader, isFirst: Bool,
         isResumed: Bool
     ) throws(StoreError) -> CoverageRow {
-        let tables = durable.outbox.upsertTables
+        let tables = runStore.outbox.upsertTables
         var row: CoverageRow =
             try reader.row(reader.keys.coverage) ?? CoverageRow(tables: tables.map(CoverageRow.name))
         let filled = exchange(&row.tables, with: [])
@@ -133,11 +133,11 @@ struct HistoryOpening {
     }
 
     private func tableWriter(of module: CompiledModule, restoredAtMs: Int64) -> TableWriter? {
-        guard !durable.outbox.upsertTables.isEmpty, configuration.channel.backend == .rocksdb else {
+        guard !runStore.outbox.upsertTables.isEmpty, configuration.channel.backend == .rocksdb else {
             return nil
         }
         // RocksDB's random id of the store is in the backups of every release. It need not be decrypted.
-        let path = Self.database(of: durable).path + "/IDENTITY"
+        let path = Self.database(of: runStore).path + "/IDENTITY"
         guard let file = FileManager.default.contents(atPath: path), !file.isEmpty else { return nil }
         let store = [UInt8](file)
         // A credential changes with the session, and its hash must not be in a table.
@@ -167,7 +167,7 @@ struct HistoryOpening {
         // A resumed pass has read some pages already, so the next pass has to write them again.
         let openedAt = isResumed ? max(WallClockInstant.now().milliseconds, header.stamp + 1) : header.stamp
         if !isEmpty {
-            let repeatsItems = !durable.outbox.writesOnlyInside
+            let repeatsItems = !runStore.outbox.writesOnlyInside
             if repeatsItems { header.undelivered = [1...openedAt - 1] }
             warnings.append(.historyRestored(module: module.name, repeatsItems: repeatsItems))
         }
