@@ -123,6 +123,7 @@ import Testing
         {
             listed += page.map(\.url)
         }
+        #expect(try !run.queue.hasLinksInTransit())
         #expect(listed.count == ledger.queued && Set(listed).count == ledger.queued)
         var domains: [DomainSummary] = []
         try run.domains.forEach {
@@ -144,6 +145,62 @@ import Testing
         #expect(try await crawl(try open(), lanes: 2).urls == urls.sorted())
     }
 
+    @Test func `why knows a link that is on its way to another loop`() async throws {
+        await #expect(throws: EngineError.self) {
+            try await crawl(WatchedStore(try open(), crashesAt: .deletion), lanes: 2)
+        }
+        var links: [WebURL] = []
+        try read { store in
+            try TransferRow.scan(store) { _, value throws(RowError) in
+                links += try TransferRow(value).links.filter { $0.refusal == nil }.map(\.row.request.url)
+                return false
+            }
+        }
+        let run = try StoredRun(reading: state)
+        let history = try run.history(of: try #require(links.last))
+        #expect(history.map(\.fate) == [.queued(notBefore: nil, tries: 0)])
+        await run.close()
+    }
+
+    /// Every page also leads to a prioritized request, which redirects to another host.
+    private struct Eager: Spider {
+        static let name = "eager"
+        var options: ModuleOptions { ModuleOptions(scope: .any) }
+        var start: [Request] { ["http://h0.test/"] }
+
+        func parse(_ page: borrowing Response, into output: inout Output<Int>) throws {
+            output.follow(page.links())
+            guard page.url.host.hasPrefix("h"), page.url.path == "/" else { return }
+            var request = try Request("http://urgent-\(page.url.host)/")
+            request.priority = 1
+            output.follow(request)
+        }
+    }
+
+    @Test func `prioritized requests and redirects do not wait while ordinary links do`() async throws {
+        for page in 0...Self.firstPages {
+            site.set("http://urgent-h\(page).test/", .redirect(302, "http://moved-h\(page).test/"))
+        }
+        let engine = try Engine(
+            configuration: quickConfiguration {
+                $0.politeness.robots = .ignore
+                $0.frontier.memoryBudgetMb = 1
+                $0.frontier.maxPages = 700
+            })
+        try engine.register(Eager())
+        let store = WatchedStore(try open())
+        _ = try await engine.run(RunOptions(), downloader: FakeDownloader(site), store: store)
+        let waited = store.waitedHosts.withLock { $0 }
+        #expect(waited.contains { $0.hasSuffix(".test") })
+        #expect(!waited.contains { $0.hasPrefix("urgent-") || $0.hasPrefix("moved-") })
+        let run = try StoredRun(reading: state)
+        let moved = try (1...Self.firstPages).count {
+            try !run.history(of: WebURL("http://moved-h\($0).test/")).isEmpty
+        }
+        #expect(moved > 0)
+        await run.close()
+    }
+
     @Test func `why knows a link that waits, and verify notices its loss`() async throws {
         await #expect(throws: EngineError.self) {
             try await crawl(WatchedStore(try open(), crashesAt: .admission))
@@ -157,6 +214,7 @@ import Testing
             of: try #require(waiting.last { Set(urls.dropFirst(Self.firstPages + 1)).contains($0.href) }))
         #expect(history.map(\.fate) == [.queued(notBefore: nil, tries: 0)])
         #expect(history.first?.referrers.reachesSeed == true)
+        #expect(try run.queue.hasLinksInTransit())
         await run.close()
 
         let store = try open()
@@ -176,6 +234,7 @@ private final class WatchedStore: StoreWrapper {
     let inner: any Store
     let hasSmallHosts = PlainLock(false)
     let hasCrashed = PlainLock(false)
+    let waitedHosts = PlainLock(Set<String>())
     private let hasWaitingLinks = PlainLock(false)
     private let moment: Moment?
 
@@ -188,6 +247,10 @@ private final class WatchedStore: StoreWrapper {
         var moments: [Moment?] = []
         batch.forEach { kind, table, key, value in
             if table == .queue, kind == .put { hasWaitingLinks.withLock { $0 = true } }
+            if table == .queue, kind == .put, let row = try? WaitingLinks(value) {
+                let hosts = row.links.compactMap(row.url).map { String($0.host) }
+                waitedHosts.withLock { $0.formUnion(hosts) }
+            }
             if table == .queue, kind == .delete { moments.append(.deletion) }
             if table == .seen, key.byteCount == 20, (try? SmallHost(key: 0, value)) != nil {
                 moments.append(.admission)

@@ -66,6 +66,10 @@ struct SteeredCrawl: ParsableArguments {
                     try urls.forEach(visit)
                     _ = query.resume(after: last.position)
                 }
+                guard try stored.queue.hasLinksInTransit() else { return }
+                Terminal.printError(
+                    "mocra: warning: the list lacks the links that were found last. They are queued when the"
+                        + " crawl stops with Ctrl-C, or resumes after a kill")
             }
         }
         let path = "/runs/\(try await id(run))/queue"

@@ -58,6 +58,16 @@ package struct QueueReport: Sendable {
         return Array(found.sorted { $0.position < $1.position }.prefix(query.limit))
     }
 
+    /// Whether the run has stored links that are not in the queue yet, and that `urls` therefore lacks.
+    package func hasLinksInTransit() throws(StoreError) -> Bool {
+        var isFound = false
+        try TransferRow.scan(frontier.store) { _, _ in
+            isFound = true
+            return false
+        }
+        return isFound
+    }
+
     private func urlsOfSmallHosts(_ query: QueueQuery, _ hosts: ClosedRange<UInt64>) throws(StoreError)
         -> [WaitingURL]
     {

@@ -20,20 +20,29 @@ struct URLLookup {
         return rows
     }
 
-    /// As `seenRows`, for a URL that they lacked: what a link that waits for a batch will become.
+    /// As `seenRows`, for a URL that they lacked: what a link will become that waits for a batch, or is on
+    /// its way to another partition.
     func waitingRows(of url: WebURL, module: String) throws(StoreError) -> [(step: String?, row: SeenRow)] {
-        guard frontier.counts.waitingLinks > 0 else { return [] }
         let host = frontier.layout.hostKey(of: url)
         var found: SeenRow?
-        try WaitingLinks.forEach(in: frontier.store) { stored throws(RowError) in
-            let row = stored.row
-            for link in row.links where link.host == host && row.head.depth < found?.depth ?? .max {
-                guard row.url(of: link) == url,
-                    frontier.modules.names(try row.row(of: link).node)?.module == module
-                else { continue }
-                found = row.head.seenRow(
-                    link.refusal.map { .filtered($0) } ?? .queued(order: 0, keyDepth: 0, sequence: 0))
+        func consider(_ row: FrontierRow, _ refusal: SkipReason?, parentLog: UInt64) {
+            guard row.request.url == url, row.depth < found?.depth ?? .max,
+                frontier.modules.names(row.node)?.module == module
+            else { return }
+            let fate: SeenRow.Fate =
+                refusal.map { .filtered($0) } ?? .queued(order: 0, keyDepth: 0, sequence: 0)
+            found = SeenRow(fate: fate, depth: row.depth, parentLog: parentLog)
+        }
+        try TransferRow.scan(frontier.store) { _, value throws(RowError) in
+            if let waiting = try WaitingLinks(value) {
+                for link in waiting.links where link.host == host {
+                    consider(try waiting.row(of: link), link.refusal, parentLog: waiting.head.parentLog)
+                }
+            } else {
+                let transfer = try TransferRow(value)
+                for (row, refusal) in transfer.links { consider(row, refusal, parentLog: transfer.parentLog) }
             }
+            return true
         }
         if let found { return [(nil, found)] }
         // A running crawl may have admitted it meanwhile.

@@ -143,6 +143,22 @@ struct TransferRow {
 
     // MARK: Reading
 
+    /// Visits a run's rows in order, until `visit` returns false.
+    static func scan(_ store: any Store, _ visit: (_ sequence: UInt64, RawSpan) throws(RowError) -> Bool)
+        throws(StoreError)
+    {
+        try store.scan(.queue, from: key(0), below: key(.max), reversed: false) {
+            key, value throws(StoreError) in
+            do throws(RowError) {
+                var reader = RowReader(key)
+                _ = try reader.byte()
+                return try visit(try reader.sortable64(), value)
+            } catch {
+                throw .corrupt(path: store.path, reason: "a waiting link: \(error)")
+            }
+        }
+    }
+
     /// Errors: `RowError` for anything that `value` did not write.
     init(_ bytes: RawSpan) throws(RowError) {
         var reader = RowReader(bytes)

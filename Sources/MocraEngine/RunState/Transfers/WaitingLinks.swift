@@ -114,16 +114,9 @@ final class WaitingLinks: Sendable {
 
     /// Visits a run's rows of this kind.
     static func forEach(in store: any Store, _ visit: (Stored) throws(RowError) -> Void) throws(StoreError) {
-        try store.scan(.queue, from: TransferRow.key(0), below: TransferRow.key(.max), reversed: false) {
-            key, value throws(StoreError) in
-            do throws(RowError) {
-                var reader = RowReader(key)
-                _ = try reader.byte()
-                if let row = try WaitingLinks(value) { try visit((try reader.sortable64(), row)) }
-                return true
-            } catch {
-                throw .corrupt(path: store.path, reason: "a waiting link: \(error)")
-            }
+        try TransferRow.scan(store) { sequence, value throws(RowError) in
+            if let row = try WaitingLinks(value) { try visit((sequence, row)) }
+            return true
         }
     }
 

@@ -8,8 +8,8 @@ struct FeatureStore: Sendable {
 
     init(_ durable: DurableRun) { self.durable = durable }
 
-    /// The run's rows as last written, without the earlier changes of a batch that is being built. Change them
-    /// only through the functions below.
+    /// The run's rows as last written, without the earlier changes of a batch that is being built. Change
+    /// them only through the functions below.
     var rows: any Store { durable.frontier.store }
     /// The numbers under which rows name steps.
     var modules: ModuleNumbers { durable.frontier.modules }
