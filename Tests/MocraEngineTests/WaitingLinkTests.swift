@@ -162,7 +162,7 @@ import Testing
         await run.close()
     }
 
-    /// Every page also leads to a prioritized request, which redirects to another host.
+    /// Every first page also leads to a prioritized request for another host.
     private struct Eager: Spider {
         static let name = "eager"
         var options: ModuleOptions { ModuleOptions(scope: .any) }
@@ -178,8 +178,8 @@ import Testing
     }
 
     @Test func `prioritized requests and redirects do not wait while ordinary links do`() async throws {
-        for page in 0...Self.firstPages {
-            site.set("http://urgent-h\(page).test/", .redirect(302, "http://moved-h\(page).test/"))
+        for page in stride(from: 10, through: Self.firstPages, by: 10) {
+            site.set("http://h\(page).test/", .redirect(302, "http://moved-h\(page).test/"))
         }
         let engine = try Engine(
             configuration: quickConfiguration {
@@ -194,10 +194,12 @@ import Testing
         #expect(waited.contains { $0.hasSuffix(".test") })
         #expect(!waited.contains { $0.hasPrefix("urgent-") || $0.hasPrefix("moved-") })
         let run = try StoredRun(reading: state)
-        let moved = try (1...Self.firstPages).count {
-            try !run.history(of: WebURL("http://moved-h\($0).test/")).isEmpty
+        for kind in ["urgent", "moved"] {
+            let known = try (1...Self.firstPages).count {
+                try !run.history(of: WebURL("http://\(kind)-h\($0).test/")).isEmpty
+            }
+            #expect(known > 20)
         }
-        #expect(moved > 0)
         await run.close()
     }
 
