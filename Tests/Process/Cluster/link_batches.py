@@ -1,6 +1,7 @@
 """Links that wait for a batch, and hosts that are one row, through kills, backups, exports and moves."""
 
 import collections
+import itertools
 import json
 import math
 import random
@@ -98,8 +99,11 @@ def test_waiting_links_survive_a_backup_and_a_dropped_shard(lab):
     lab.mocra("verify", state)
     lab.mocra("shard", "import", "--state", state, file)
     crawl(lab, "--resume", state, code=0)
-    files = lab.directory.glob("local*.jsonl")
-    web.check(json.loads(line) for path in files for line in path.read_text().splitlines())
+    # A restore leaves the old file as the kill left it, and the new one repeats its unrecorded rows.
+    [restored] = lab.directory.glob("local-restored-*.jsonl")
+    new = [json.loads(line) for line in restored.read_text().splitlines()]
+    old = [json.loads(line) for line in (lab.directory / "local.jsonl").read_text().split("\n")[:-1]]
+    web.check([*itertools.takewhile(lambda row: row["url"] != new[0]["url"], old), *new])
     lab.mocra("verify", state)
 
 

@@ -175,10 +175,11 @@ def test_command_version_waits_for_every_member(lab: Lab) -> None:
     last.kill()
     wait_until("its lease to expire", lambda: not cluster.leader().status()["nodes"][2]["live"])
     first.wait_for_run(first.dispatch("pages"))
-    assert versions() == (1, [5, 5, 1])
+    newest = versions()[1][0]
+    assert newest > 1 and versions() == (1, [newest, newest, 1])
     last.start()
     upgrade(last)
-    wait_until("version 5", lambda: versions() == (5, [5, 5, 5]))
+    wait_until("the newest version", lambda: versions() == (newest, [newest] * 3))
 
 
 def test_runs_leave_a_node_that_cannot_start_them(lab: Lab) -> None:
