@@ -18,7 +18,7 @@ PROSE = (
 VOLATILE = {"fetch_ms", "fetched_at", "_mocra_id", "file"}
 # These options select where a job runs, or how the command reports, and have their own tests.
 OF_THE_COMMAND = {"quiet", "json", "job", "print-job", "submit", "key-file", "account", "detach", "attach"}
-OF_THE_COMMAND |= {"resume", "ignore-move"}
+OF_THE_COMMAND |= {"resume", "ignore-move", "name"}
 # On this site, these give the rows and requests of a plain crawl.
 WITHOUT_VISIBLE_EFFECT = {"delay", "concurrency", "max-time", "allow-private", "max-bandwidth", "render"}
 WITHOUT_VISIBLE_EFFECT |= {"rotate-time", "rotate"}
