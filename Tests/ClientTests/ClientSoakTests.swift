@@ -76,12 +76,14 @@ private struct Soak: Sendable {
     mutating func renewAndReload() async throws {
         var seen = try await round()
         let before = seen
-        async let renewal: Void = onThread { [authority, nginx] in
+        // The child task must not read self, which each round changes.
+        let renew: @Sendable () throws -> Void = { [authority, nginx] in
             _ = try authority.certificate("server", names: "DNS:a.test")
             let identity = try authority.certificate("client", names: nil)
             _ = try authority.join("ca", [authority.rootPath, identity.certificatePath])
             nginx.reload()
         }
+        async let renewal: Void = onThread(renew)
         let deadline = ContinuousClock.now + .seconds(120)
         while !seen.isDisjoint(with: before), ContinuousClock.now < deadline { seen = try await round() }
         try await renewal

@@ -290,8 +290,12 @@ final class CrashHarness: Sendable {
             rows.standardOutput.split(separator: "\r\n").dropFirst().map { $0.prefix { $0 != "," } }
                 == items.map { $0.url.contains(",") ? "\"" + $0.url.prefix { $0 != "," } : $0.url[...] })
         let archive = try await ArchiveReading.read([crawl.place + "/pages.warc.gz"])
-        let answered = Set(archive.answers.compactMap(\.url))
-        #expect(items.allSatisfy { $0.status == nil || answered.contains($0.url) })
+        // The archive has each URL as it was sent. An item has upper-case escapes, and no empty query.
+        let answered = Set(
+            archive.answers.compactMap(\.url).map {
+                $0.replacing(/%[0-9a-f]{2}/) { $0.output.uppercased() }.replacing(/\?$/, with: "")
+            })
+        #expect(items.filter { $0.status != nil && !answered.contains($0.url) }.map(\.url) == [])
     }
 
     private struct Summary: Decodable {
