@@ -88,17 +88,33 @@ extension ModuleParts {
     }
 }
 
-/// A validated module, with the lookup tables that a run needs.
-package struct CompiledModule: Sendable {
+/// A validated module, with the lookup tables that a run needs. It is a class because every page reads it
+/// many times, and a copy would retain each of its fields.
+package final class CompiledModule: Sendable {
+    /// What a run's task, limits and middleware can change.
+    private struct Binding: Sendable {
+        var scope: CrawlScope
+        var nodes: [ErasedNode]
+        var trustedOrigins: Set<String>
+        var pace: ModulePace?
+        var places: ModuleLimiter?
+        var middleware: MiddlewareChain?
+        var start: Start = (0, NoInput(), StoredStepInput.noInput)
+        var taskStep: Int?
+    }
+
+    typealias Start = (node: Int, input: any Codable & Sendable, bytes: [UInt8])
+
+    private let binding: Binding
     let name: String
     let version: Int
-    private(set) var scope: CrawlScope
+    var scope: CrawlScope { binding.scope }
     let timeoutMs: Int?
     let priority: Int
     /// The module's rate limiter. Nil if it has no rate limit.
-    private(set) var pace: ModulePace?
+    var pace: ModulePace? { binding.pace }
     /// The module's concurrency limiter. Nil if it has no `maxInflight`.
-    private(set) var places: ModuleLimiter?
+    var places: ModuleLimiter? { binding.places }
     let headers: [HeaderField]
     /// Nil uses the configuration.
     let usesSession: Bool?
@@ -120,7 +136,7 @@ package struct CompiledModule: Sendable {
     let login: (any Login)?
     let preProcess: (@Sendable (ModuleContext) async throws -> Void)?
     let postProcess: (@Sendable (ModuleContext, RunSummary) async throws -> Void)?
-    private(set) var nodes: [ErasedNode]
+    var nodes: [ErasedNode] { binding.nodes }
     let graph: WorkflowGraph
     /// By step: its successors that take no input, and therefore start automatically.
     let followers: [[Int]]
@@ -132,28 +148,26 @@ package struct CompiledModule: Sendable {
     /// By step, so that each fetches a URL once. The first step, and all of a site crawl, use `namespace`.
     let stepNamespaces: [UInt64]
     /// Nil if no middleware applies to the module.
-    private(set) var middleware: MiddlewareChain?
+    var middleware: MiddlewareChain? { binding.middleware }
     /// A hash of the module's name and the step's key, by step.
     let stepIdentities: [URLFingerprint]
     let taskRules: TaskRules
     /// Origins that get its credentials before its first step has run.
-    private(set) var trustedOrigins: Set<String>
+    var trustedOrigins: Set<String> { binding.trustedOrigins }
     /// Whether it has a login or headers that only its seed origins may get.
     var hasCredentials: Bool {
         login != nil || headers.contains { Redirects.isBoundToOrigin($0.name.lowercased()) }
     }
     /// The step that a run starts with, and its input.
-    private(set) var start: (node: Int, input: any Codable & Sendable, bytes: [UInt8]) = (
-        0, NoInput(), StoredStepInput.noInput
-    )
+    var start: Start { binding.start }
     /// The step that a task starts the workflow at. Nil without a task.
-    private(set) var taskStep: Int?
+    var taskStep: Int? { binding.taskStep }
     let nodeIndices: [NodeKey: Int]
 
     /// Validates the module.
     ///
     /// Errors: the first `ModuleError` that is found.
-    init<M: Module>(_ module: M) throws(ModuleError) {
+    convenience init<M: Module>(_ module: M) throws(ModuleError) {
         try self.init(ModuleParts(module))
     }
 
@@ -186,7 +200,6 @@ package struct CompiledModule: Sendable {
             Self.namespace(of: module.name, step: index == 0 || options.listsPages ? nil : node.key.name)
         }
         version = module.version
-        scope = options.scope ?? .any
         if let timeout = options.timeout {
             guard timeout > .zero else { throw .timeout(module: module.name) }
             timeoutMs = timeout.millisecondsRoundedUp
@@ -196,12 +209,10 @@ package struct CompiledModule: Sendable {
         priority = options.priority
         if let rate = options.rateLimit {
             guard rate > 0, rate.isFinite else { throw .rateLimit(module: module.name, found: rate) }
-            pace = ModulePace(rate: rate)
         }
         if let count = options.maxInflight, count <= 0 {
             throw .maxInflight(module: module.name, found: count)
         }
-        places = options.maxInflight.map { ModuleLimiter($0) }
         headers = module.headers
         cookies = module.cookies
         login = module.login
@@ -213,20 +224,61 @@ package struct CompiledModule: Sendable {
         (media, listsPages, sinks) = (options.media, options.listsPages, options.sinks)
         maxErrors = options.maxErrors
         if let maxErrors, maxErrors < 0 { throw .maxErrors(module: module.name, found: maxErrors) }
-        let wantsSession = !cookies.isEmpty || login != nil || sessionPool != nil
-        usesSession = options.session ?? (wantsSession ? true : nil)
+        let wantsSession = !module.cookies.isEmpty || module.login != nil || options.sessionPool != nil
+        let session = options.session ?? (wantsSession ? true : nil)
+        usesSession = session
         if let sessionPool,
-            login != nil || usesSession != true || sessionPool.size < 1 || sessionPool.pagesMax < 1
+            module.login != nil || session != true || sessionPool.size < 1 || sessionPool.pagesMax < 1
         {
             throw .sessionPool(module: module.name)
         }
         try Self.check(cookies, module.name)
         (changes, itemKey, stream) = (options.changes, options.itemKey, options.stream)
         (definition, selectedFields) = (options.definition, options.selectedFields)
-        self.nodes = options.changes?.applied(to: nodes) ?? nodes
         nodeIndices = indices
         stepIdentities = nodes.map { URLFingerprint(Array("\(module.name)/\($0.key.name)".utf8).span) }
-        (taskRules, trustedOrigins) = (module.taskRules, Set(options.trustedOrigins.map(\.origin)))
+        taskRules = module.taskRules
+        binding = Binding(
+            scope: options.scope ?? .any, nodes: options.changes?.applied(to: nodes) ?? nodes,
+            trustedOrigins: Set(options.trustedOrigins.map(\.origin)),
+            pace: options.rateLimit.map { ModulePace(rate: $0) },
+            places: options.maxInflight.map { ModuleLimiter($0) })
+    }
+
+    private init(_ other: CompiledModule, _ binding: Binding) {
+        self.binding = binding
+        name = other.name
+        version = other.version
+        timeoutMs = other.timeoutMs
+        priority = other.priority
+        headers = other.headers
+        usesSession = other.usesSession
+        cookies = other.cookies
+        sessionPool = other.sessionPool
+        proxyPool = other.proxyPool
+        responseCache = other.responseCache
+        robots = other.robots
+        purposes = other.purposes
+        maxErrors = other.maxErrors
+        media = other.media
+        listsPages = other.listsPages
+        sinks = other.sinks
+        changes = other.changes
+        itemKey = other.itemKey
+        stream = other.stream
+        definition = other.definition
+        selectedFields = other.selectedFields
+        login = other.login
+        preProcess = other.preProcess
+        postProcess = other.postProcess
+        graph = other.graph
+        followers = other.followers
+        hasFollowers = other.hasFollowers
+        namespace = other.namespace
+        stepNamespaces = other.stepNamespaces
+        stepIdentities = other.stepIdentities
+        taskRules = other.taskRules
+        nodeIndices = other.nodeIndices
     }
 
     private static func check(_ cookies: [Cookie], _ module: String) throws(ModuleError) {
@@ -257,20 +309,20 @@ package struct CompiledModule: Sendable {
 
     /// The module with its rate limit, or else the configured one. Its own is shared through `paces`.
     func paced(by download: DownloadConfiguration, _ paces: ModulePaces?) -> CompiledModule {
-        var module = self
+        var changed = binding
         let own =
             pace.map { paces?.shared($0, of: name) ?? $0 }
             ?? download.rateLimit.map { ModulePace(rate: Double($0)) }
-        module.pace = download.enableRateLimit ? own : nil
-        return module
+        changed.pace = download.enableRateLimit ? own : nil
+        return CompiledModule(self, changed)
     }
 
     /// As `paced`, for one shard of a run: the module has the node's share of each limit.
     func paced(by download: DownloadConfiguration, _ limits: DividedLimits, run: String) -> CompiledModule {
-        var module = paced(by: download, nil)
-        module.pace = module.pace.map { limits.shared($0, of: name, in: run, acrossRuns: pace != nil) }
-        module.places = places.map { limits.shared($0, of: name, in: run) }
-        return module
+        var changed = paced(by: download, nil).binding
+        changed.pace = changed.pace.map { limits.shared($0, of: name, in: run, acrossRuns: pace != nil) }
+        changed.places = places.map { limits.shared($0, of: name, in: run) }
+        return CompiledModule(self, changed)
     }
 
     /// The module with its steps wrapped in `middleware`.
@@ -278,10 +330,10 @@ package struct CompiledModule: Sendable {
         guard !middleware.isEmpty else { return self }
         let chain = MiddlewareChain(
             all: middleware.sorted { $0.weight < $1.weight }, module: name, cache: cache)
-        var module = self
-        module.nodes = nodes.map(chain.around)
-        module.middleware = chain
-        return module
+        var changed = binding
+        changed.nodes = nodes.map(chain.around)
+        changed.middleware = chain
+        return CompiledModule(self, changed)
     }
 
     /// The module as a task starts it.
@@ -295,32 +347,32 @@ package struct CompiledModule: Sendable {
             throw .moduleStep(module: name, step: "task validation", reason: error.description)
         }
         guard let taskStart else { return self }
-        var module = self
-        (module.taskStep, module.scope) = (taskStart.step, taskStart.scope)
-        module.trustedOrigins = taskStart.trustedOrigins
-        if let input = taskStart.input { module.start = (taskStart.step, input.value, input.bytes) }
+        var changed = binding
+        (changed.taskStep, changed.scope) = (taskStart.step, taskStart.scope)
+        changed.trustedOrigins = taskStart.trustedOrigins
+        if let input = taskStart.input { changed.start = (taskStart.step, input.value, input.bytes) }
         if let requests = taskStart.requests {
-            module.nodes[0].generate = { _, _ in requests }
-            module.nodes[0].stream = nil
+            changed.nodes[0].generate = { _, _ in requests }
+            changed.nodes[0].stream = nil
         }
-        return module
+        return CompiledModule(self, changed)
     }
 
     /// The module in a standing run, which has no seeds.
     ///
     /// Errors: as for `starting(with:)`.
     func standing() throws(EngineError) -> CompiledModule {
-        var module = self
+        var changed = binding
         do {
-            module.trustedOrigins = try TaskStart.trustedOrigins(of: self)
+            changed.trustedOrigins = try TaskStart.trustedOrigins(of: self)
         } catch {
             throw .moduleStep(module: name, step: "stream", reason: error.description)
         }
         // If a task's seeds define the scope, each task has its own and the module needs none.
-        if taskRules.keptInScope != nil { module.scope = .any }
-        (module.taskStep, module.nodes[0].stream) = (0, nil)
-        module.nodes[0].generate = { _, _ in [] }
-        return module
+        if taskRules.keptInScope != nil { changed.scope = .any }
+        (changed.taskStep, changed.nodes[0].stream) = (0, nil)
+        changed.nodes[0].generate = { _, _ in [] }
+        return CompiledModule(self, changed)
     }
 
     /// Whether its first step is a `ListStep`.
