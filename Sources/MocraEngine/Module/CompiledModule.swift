@@ -200,12 +200,8 @@ package final class CompiledModule: Sendable {
             Self.namespace(of: module.name, step: index == 0 || options.listsPages ? nil : node.key.name)
         }
         version = module.version
-        if let timeout = options.timeout {
-            guard timeout > .zero else { throw .timeout(module: module.name) }
-            timeoutMs = timeout.millisecondsRoundedUp
-        } else {
-            timeoutMs = nil
-        }
+        if let timeout = options.timeout, timeout <= .zero { throw .timeout(module: module.name) }
+        timeoutMs = options.timeout?.millisecondsRoundedUp
         priority = options.priority
         if let rate = options.rateLimit {
             guard rate > 0, rate.isFinite else { throw .rateLimit(module: module.name, found: rate) }
