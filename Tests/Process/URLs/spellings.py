@@ -34,6 +34,7 @@ def spell(dice: random.Random, name: str, query: str) -> tuple[str, str]:
 def test_random_spellings_arrive_as_written_through_links_redirects_sitemaps_and_a_resume(lab, seed):
     dice, site = random.Random(seed), Site(lab, {})
     linked, listed, expected, rows = [], [], ["/", "/sitemap.xml"], ["/", "/sitemap.xml"]
+    respelled = {}
     for number in range(48):
         name, query = f"{number}пé|ж", dice.choice(["", "sig=я|a"])
         written, sent = spell(dice, name, query)
@@ -48,6 +49,7 @@ def test_random_spellings_arrive_as_written_through_links_redirects_sitemaps_and
         else:
             (listed if way == "sitemap" else linked).append(written)
         if way == "respelled" and (other := spell(dice, name, query))[1] != sent:
+            respelled[sent] = other[1]
             site.pages[sent], sent = redirect(other[0].encode().decode("latin-1")), other[1]
             expected.append(sent)
         # A later link in another spelling is a duplicate.
@@ -58,6 +60,8 @@ def test_random_spellings_arrive_as_written_through_links_redirects_sitemaps_and
 
     flags = ("--sitemap", "--state", "state", "--set", "frontier.trap_guard=false")
     crawl(lab, site, *flags, "--max-pages", "9", code=4)
+    # A page that the limit stopped between its two spellings starts again with the first.
+    expected += [old for old, new in respelled.items() if old in site.paths and new not in site.paths]
     run(lab, "crawl", "--resume", "state", "--max-pages", "-")
     assert Counter(path for path in site.paths if path != "/robots.txt") == Counter(expected)
     found = [item["url"].removeprefix(site.url) for item in read_items(lab.directory / "items.jsonl")]
