@@ -28,7 +28,8 @@ struct RunWiring: Sendable {
         let laneCount: Int = downloader.lanes.count
         let firstThread: Int = options.lifeCycle.storeThread(firstLoop: loops?.firstLoop ?? 0)
         let state = try await RunStateOpener(
-            plan: plan, options: options, laneCount: laneCount, firstThread: firstThread
+            plan: plan, options: options, laneCount: laneCount, firstThread: firstThread,
+            recovery: TaskRecovery()
         )
         .open(store ?? options.lifeCycle.providedStore, freeBytes: freeBytes)
         let context = RunContext(plan, options, state, loops: loops, laneCount: laneCount, events: events)
@@ -101,12 +102,12 @@ struct RunWiring: Sendable {
 
     /// Starts the background work. Returns the task that feeds the sinks, if the run has an outbox.
     func connect() -> Task<EngineError?, Never>? {
+        for lane in lanes { lane.post { $0.connect(lanes) } }
         WorkflowDriver(lanes: lanes, context: context).startRestBeforeCompletion(features)
         lists?.start(lanes, context)
         for feature in features { feature.start(RunServices(lanes, context)) }
         // 4. A commit sends the page's items to the sinks, and its new URLs back to their lanes.
         let deliveries = RunDeliveries.start(context, features)
-        for lane in lanes { lane.post { $0.connect(lanes) } }
         context.durable?.connect(lanes.map { lane in { lane.post(.frontier(.delivery($0))) } })
         state?.intake?.onResume { for lane in lanes { lane.resume() } }
         return deliveries

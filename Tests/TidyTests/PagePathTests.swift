@@ -7,6 +7,7 @@ import Testing
     private static let core = [
         "Runtime/Pipeline/PageProcessor", "Runtime/Pipeline/PageFetcher", "Runtime/Pipeline/ResponsePolicy",
         "Runtime/Pipeline/FailureHandler", "Runtime/Pipeline/StepCall", "Runtime/Lane/CrawlLane",
+        "Runtime/Lane/LeaseSettler", "Runtime/Lane/LeasedPages", "Runtime/Lane/LaneQueue",
         "Runtime/Commit/CommitPath", "Runtime/Commit/InMemoryCommitPath",
         "Runtime/Commit/PersistentCommitPath",
         "Runtime/Commit/PageCommit", "Runtime/Commit/DurableRun", "Runtime/Commit/StoredPages",
@@ -26,6 +27,11 @@ import Testing
         "CrawlLane", "assumeIsolated", "LaneFrontier", "LaneStore", "RunContext", "RunStorage",
         "RunCoordinator",
         "WorkGauge", "DurableRun", "StorePartitions", "FrontierStore", "PageCommit", "Transaction",
+        "LaneParts", "LaneHelpers", "LaneQueue", "LaneControl",
+    ]
+    /// The lane, and the types through which its helpers and stages reach it.
+    private static let laneFiles: Set = [
+        "CrawlLane.swift", "LaneControl.swift", "LaneHelpers.swift",
     ]
     private static let listLinesMax = 5
     private static let leaseEnds = ["putBack", "finish", "bury", "refuse", "retry"].map { "frontier.\($0)(" }
@@ -41,13 +47,19 @@ import Testing
             {
                 return "\"\(word)\" belongs in a stage"
             }
-            if source.name != "CrawlLane+Settlement.swift", leaseEnds.contains(where: line.contains) {
-                return "only CrawlLane.settle ends a lease"
+            if source.name != "LeaseSettler.swift", leaseEnds.contains(where: line.contains) {
+                return "only LeaseSettler.settle ends a lease"
             }
             if path.hasPrefix("Stages/"),
                 let name = line.identifiers.map(\.name).first(where: coreNames.contains)
             {
                 return "a feature uses its Attempt, FeatureContext and RunServices, and not \(name)"
+            }
+            let holdsLane = [
+                "isolated CrawlLane", "extension CrawlLane", "let parts: LaneParts", "LaneHelpers",
+            ]
+            if !laneFiles.contains(source.name), holdsLane.contains(where: line.contains) {
+                return "a helper takes the parts that it needs, and not the lane"
             }
             return nil
         }
@@ -89,6 +101,8 @@ import Testing
         arguments: [
             ("Runtime/Lane/CrawlLane+New.swift", "if record.isRendered {}"),
             ("Runtime/Robots/New.swift", "lane.frontier.putBack(id)"),
+            ("Runtime/Robots/New.swift", "func run(on lane: isolated CrawlLane) {}"),
+            ("Runtime/Robots/New.swift", "private let parts: LaneParts"),
             ("Stages/New/New.swift", "func run(on lane: isolated CrawlLane) {}"),
             ("Stages/New/New.swift", "init(_ context: RunContext) {}"),
             ("Stages/New/New.swift", "func write(to frontier: FrontierStore) {}"),

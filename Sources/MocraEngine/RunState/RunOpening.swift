@@ -160,12 +160,13 @@ package struct RunOpening {
     /// Counts a crash against all work that was in module code when the previous process ended, and
     /// dead-letters what reaches `deathsMax`. Call it directly after `prepare`.
     func countDeaths(
-        _ remains: LeaseBoard.Remains, _ writer: StoreWriter, _ frontier: FrontierStore
+        _ remains: LeaseBoard.Remains, _ writer: StoreWriter, _ frontier: FrontierStore,
+        _ recovery: any RecoveryStage
     ) async throws(StoreError) {
         guard remains.epoch != 0, remains.epoch != countedEpoch else { return }
         try await writer.commit { batch throws(StoreError) in
             for mark in remains.marks.compactMap(LeaseMark.init) {
-                try DeadLetterWriter(frontier).countDeath(of: mark, at: .now(), &batch)
+                try DeadLetterWriter(frontier).countDeath(of: mark, at: .now(), recovery, &batch)
             }
             var row = RowWriter()
             row.sortable(remains.epoch)

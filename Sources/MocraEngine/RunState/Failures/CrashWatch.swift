@@ -56,8 +56,10 @@ final class CrashWatch: Sendable {
     /// Counts a death for the work that the last engine left marked.
     ///
     /// - Parameter counted: Marks that the node's own board has reported.
-    init(_ writer: StoreWriter, _ frontier: FrontierStore, except counted: [[UInt8]]) async throws(StoreError)
-    {
+    init(
+        _ writer: StoreWriter, _ frontier: FrontierStore, _ recovery: any RecoveryStage,
+        except counted: [[UInt8]]
+    ) async throws(StoreError) {
         let (store, now) = (frontier.store, WallClockInstant.now())
         var history = try Self.history(in: store)
         if now.milliseconds - history.lastMs > Self.memoryMs { history.count = 0 }
@@ -73,7 +75,7 @@ final class CrashWatch: Sendable {
                 batch.delete(.meta, key)
                 let bytes = Array(key.suffix(LeaseBoard.markBytes))
                 guard !counted.contains(bytes), let mark = LeaseMark(bytes) else { continue }
-                try DeadLetterWriter(frontier).countDeath(of: mark, at: now, &batch)
+                try DeadLetterWriter(frontier).countDeath(of: mark, at: now, recovery, &batch)
             }
             batch.put(.meta, Self.historyKey, history.row)
             frontier.count(RunCounters(), &batch)

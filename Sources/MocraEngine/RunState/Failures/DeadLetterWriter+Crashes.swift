@@ -3,18 +3,22 @@
 import MocraFastPath
 
 extension DeadLetterWriter {
-    func countDeath(of mark: LeaseMark, at moment: WallClockInstant, _ batch: inout StoreBatch)
+    func countDeath(
+        of mark: LeaseMark, at moment: WallClockInstant, _ recovery: any RecoveryStage,
+        _ batch: inout StoreBatch
+    )
         throws(StoreError)
     {
         switch mark {
-        case .request(let key): try countDeath(of: key, at: moment, &batch)
+        case .request(let key): try countDeath(of: key, at: moment, recovery, &batch)
         case .task(let sequence): try countDeath(ofTask: sequence, at: moment, &batch)
         }
     }
 
     /// Counts a crash against a page. At `RunOpening.deathsMax` crashes it is dead-lettered.
     func countDeath(
-        of key: FrontierKey, at moment: WallClockInstant, _ batch: inout StoreBatch
+        of key: FrontierKey, at moment: WallClockInstant, _ recovery: any RecoveryStage,
+        _ batch: inout StoreBatch
     ) throws(StoreError) {
         guard let row = try frontier.queuedRow(key) else { return }
         var candidate: Candidate
@@ -32,7 +36,7 @@ extension DeadLetterWriter {
         record.error = .poison
         record.message = "the process died \(deaths) times while module code handled this page"
         try addDeadLetter(candidate, .poison, record, tries: row.tries, &batch)
-        TaskRows.putLost(row, at: key, .poison, record.message, &batch)
+        recovery.buried(row, at: key, .poison, record.message, &batch)
         var entry = LogRow(end: .dead, at: moment, node: row.node, url: row.request.url.href)
         entry.error = .poison
         entry.message = record.message

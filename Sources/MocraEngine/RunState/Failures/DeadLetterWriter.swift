@@ -80,7 +80,9 @@ struct DeadLetterWriter {
     }
 
     /// Dead-letters a queued URL whose step is no longer registered.
-    func buryLost(_ row: FrontierRow, _ key: FrontierKey, _ batch: inout StoreBatch) throws(StoreError) {
+    func buryLost(
+        _ row: FrontierRow, _ key: FrontierKey, _ recovery: any RecoveryStage, _ batch: inout StoreBatch
+    ) throws(StoreError) {
         guard let names = frontier.modules.names(row.node) else {
             throw .corrupt(path: frontier.store.path, reason: "a queued URL of an unnamed step")
         }
@@ -94,7 +96,7 @@ struct DeadLetterWriter {
             work, .config, Self.untried, FetchRecord(failure, fetchMs: 0, at: .now()), lastLog: row.lastLog,
             &batch)
         frontier.counts.counters.errors[.config, default: 0] += 1
-        TaskRows.putLost(row, at: key, .config, failure.message, &batch)
+        recovery.buried(row, at: key, .config, failure.message, &batch)
         let place = StoredPlace(
             key: key, parentLog: row.parentLog, lastLog: row.lastLog, deaths: row.deaths)
         try frontier.settle(

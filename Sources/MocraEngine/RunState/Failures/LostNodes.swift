@@ -15,10 +15,12 @@ package struct LostNodes {
 
     private let nodes: Set<Int>
     private let frontier: FrontierStore
+    private let recovery: any RecoveryStage
 
     /// Nil in the usual case: no step is missing, or its work was already dead-lettered.
-    init?(_ frontier: FrontierStore) throws(StoreError) {
+    init?(_ frontier: FrontierStore, _ recovery: any RecoveryStage) throws(StoreError) {
         self.frontier = frontier
+        self.recovery = recovery
         nodes = Set(frontier.modules.lost)
         guard try frontier.store.value(.meta, Self.key) ?? [] != row else { return nil }
     }
@@ -70,11 +72,10 @@ package struct LostNodes {
             return true
         }
         for case (var row, let key) in found {
-            guard let tag = TaskTag(row.request), tag.page == nil else {
-                try DeadLetterWriter(frontier).buryLost(row, key, &batch)
+            guard recovery.startsAgain(row.request) else {
+                try DeadLetterWriter(frontier).buryLost(row, key, recovery, &batch)
                 continue
             }
-            // A stream's task that has not started begins at the module's new first step.
             (row.node, row.request.node) = (frontier.modules.number(module: 0, node: 0), nil)
             try frontier.put(row, at: key, &batch)
         }

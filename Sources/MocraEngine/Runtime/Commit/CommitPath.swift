@@ -2,15 +2,13 @@ import MocraFastPath
 
 /// Records the results of one lane's work, in memory or in a store. What only a store does is in `LaneStore`.
 ///
-/// A page's lease ends in `CrawlLane.settle`, never here.
+/// A page's lease ends in `LeaseSettler.settle`, never here.
 ///
 /// Isolation: the lane that owns it.
 protocol CommitPath: AnyObject {
-    var policy: CommitPolicy { get }
-
     /// Delivers a page's items, queues its requests and starts its step inputs. Returns nil, or `failRun` if
     /// a sink or the store has failed.
-    func commit(_ attempt: Attempt, on lane: isolated CrawlLane) async -> Verdict?
+    func commit(_ attempt: Attempt) async -> Verdict?
 
     /// Queues requests of a step input. `isLast` also completes the input. Returns false if the store failed
     /// or the lane stopped first.
@@ -18,14 +16,14 @@ protocol CommitPath: AnyObject {
     /// - Parameter origins: New origins that may receive the module's credentials.
     func enqueue(
         _ requests: [Request], of input: StepInput, _ lineages: RequestLineages, origins: Set<String>,
-        isLast: Bool, on lane: isolated CrawlLane
+        isLast: Bool
     ) async -> Bool
 
     /// Ends a step input that has no retries left. The page that it came from is fetched again, once.
-    func fail(_ input: StepInput, _ kind: ErrorKind, _ message: String, on lane: isolated CrawlLane)
+    func fail(_ input: StepInput, _ kind: ErrorKind, _ message: String)
 
     /// Takes URLs that another lane or the store sent.
-    func receive(_ update: FrontierUpdate, on lane: isolated CrawlLane)
+    func receive(_ update: FrontierUpdate)
 }
 
 /// The crawl rules that depend on where a run's state lives.
@@ -45,6 +43,11 @@ struct CommitPolicy: Sendable {
     let isResumable: Bool
     /// Whether the lane's frontier is only a buffer, with the full queue and the seen set elsewhere.
     let buffersFrontier: Bool
+
+    static let inMemory: CommitPolicy = CommitPolicy(
+        pageBudget: .filtersRest, keepsDeadLetters: false, isResumable: false, buffersFrontier: false)
+    static let persistent: CommitPolicy = CommitPolicy(
+        pageBudget: .keepsRest, keepsDeadLetters: true, isResumable: true, buffersFrontier: true)
 }
 
 typealias LaneFrontier = FrontierMachine<PendingRequest>

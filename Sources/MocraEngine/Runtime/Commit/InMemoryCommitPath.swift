@@ -3,27 +3,38 @@ import MocraFastPath
 /// The commit path of a run without a store. Items go straight to the sinks, and links to the lane that
 /// owns their host, whose frontier holds the whole queue and seen set.
 final class InMemoryCommitPath: CommitPath {
-    let policy = CommitPolicy(
-        pageBudget: .filtersRest, keepsDeadLetters: false, isResumable: false, buffersFrontier: false)
-
     private let context: RunContext
+    private let queue: LaneQueue
+    private let leases: LeasedPages
+    private let statistics: LaneStatistics
+    private let load: LaneLoad
+    private let control: LaneControl
+    private let inputs: LaneInputs
+    private let errorLimits: ErrorLimits
     private let workflow: WorkflowKeeper
     private let builder: CandidateBuilder
     private let router: StepRouter
 
-    init(_ workflow: WorkflowKeeper, lane: Int, _ context: RunContext) {
-        self.context = context
+    init(_ workflow: WorkflowKeeper, _ parts: LaneParts, _ inputs: LaneInputs, _ errorLimits: ErrorLimits) {
+        context = parts.context
+        queue = parts.queue
+        leases = parts.leases
+        statistics = parts.statistics
+        load = parts.load
+        control = parts.control
+        self.inputs = inputs
+        self.errorLimits = errorLimits
         self.workflow = workflow
-        builder = CandidateBuilder(context, filtersOnlyLane: lane)
+        builder = CandidateBuilder(context, filtersOnlyLane: parts.index)
         router = StepRouter(context, encodesInputs: false)
     }
 
     // MARK: Pages
 
-    func commit(_ page: Attempt, on lane: isolated CrawlLane) async -> Verdict? {
+    func commit(_ page: Attempt) async -> Verdict? {
         let items = items(of: page)
-        lane.admission.process.beginSinkWait()
-        defer { lane.admission.process.endSinkWait(&lane.frontier.workingSet, at: .now()) }
+        load.admission.process.beginSinkWait()
+        defer { load.admission.process.endSinkWait(&queue.frontier.workingSet, at: .now()) }
         do throws(SinkError) {
             for index in context.outputs.sinks.indices where !items.isEmpty {
                 if context.outputs.routing.sink(at: index, takes: items),
@@ -35,7 +46,7 @@ final class InMemoryCommitPath: CommitPath {
         } catch {
             return .failRun(.sink(error))
         }
-        finish(page, items, on: lane)
+        finish(page, items)
         return nil
     }
 
@@ -48,74 +59,73 @@ final class InMemoryCommitPath: CommitPath {
 
     /// Queues what a page leads to, once the sinks have its items.
     @inline(never)
-    private func finish(_ page: Attempt, _ items: ItemBatch, on lane: isolated CrawlLane) {
+    private func finish(_ page: Attempt, _ items: ItemBatch) {
         if !items.isEmpty {
-            lane.statistics.counters.items += items.count
-            context.telemetry.events.tell(.items(lane.eventPage(page.id), count: items.count))
+            statistics.counters.items += items.count
+            context.telemetry.events.tell(.items(leases.eventPage(page.id), count: items.count))
         }
-        lane.statistics.count(page.output)
+        statistics.count(page.output)
         let entry = page.entry
         // Before the links are queued, so that this lane starts none of them.
-        if page.output.stopsRun { lane.stopRun() }
+        if page.output.stopsRun { control.stopRun() }
         if let redirect = page.next {
-            route([builder.candidate(redirect, depth: entry.depth)], on: lane)
+            route([builder.candidate(redirect, depth: entry.depth)])
         } else if let alias = context.urlRules.ownership.plainIdentity(of: entry.payload) {
-            lane.frontier.markSeen(alias)
+            queue.frontier.markSeen(alias)
         }
         if !page.output.isFinished, let source = items.source {
             let candidates = builder.candidates(
-                of: page.output, from: entry, RequestLineages(parent: source.page), seen: &lane.frontier)
-            lane.statistics.count(candidates.errors)
-            lane.countVotes(of: page, for: candidates.outbound)
-            route(candidates.found, on: lane)
+                of: page.output, from: entry, RequestLineages(parent: source.page), seen: &queue.frontier)
+            statistics.count(candidates.errors)
+            queue.countVotes(of: page, for: candidates.outbound)
+            route(candidates.found)
             page.onDiscovery?(
-                candidates.found.filter { lane.frontier.admission.refusal(of: $0) == nil }.map(\.url))
-            start(router.route(page, from: entry), on: lane)
+                candidates.found.filter { queue.frontier.admission.refusal(of: $0) == nil }.map(\.url))
+            start(router.route(page, from: entry))
         }
     }
 
     // MARK: Requests
 
-    /// It never suspends, but Swift 6.3.1 crashes on its protocol witness unless it is `async`.
     func enqueue(
         _ requests: [Request], of input: StepInput, _ lineages: RequestLineages, origins: Set<String>,
-        isLast: Bool, on lane: isolated CrawlLane
-    ) async -> Bool {
+        isLast: Bool
+    ) -> Bool {
         let candidates = builder.candidates(
-            requests, from: RequestSource(input), lineages, seen: &lane.frontier)
-        lane.statistics.count(candidates.errors)
-        route(candidates.found, on: lane)
+            requests, from: RequestSource(input), lineages, seen: &queue.frontier)
+        statistics.count(candidates.errors)
+        route(candidates.found)
         return true
     }
 
-    func receive(_ update: FrontierUpdate, on lane: isolated CrawlLane) {
+    func receive(_ update: FrontierUpdate) {
         guard case .candidates(let candidates, let hold) = update else {
             preconditionFailure("an in-memory run received rows from a store")
         }
         for candidate in candidates {
             let notBefore = candidate.payload.request.notBefore?.futureLoopInstant
-            switch lane.frontier.discover(candidate, notBefore: notBefore) {
+            switch queue.frontier.discover(candidate, notBefore: notBefore) {
             case .queued, .duplicate: break
-            case .filtered(let reason): count(candidate, filtered: reason, in: &lane.statistics)
+            case .filtered(let reason): count(candidate, filtered: reason)
             }
         }
         let suspended = context.errorWatch.heldModules
         if candidates.contains(where: { suspended.contains($0.payload.moduleIndex) }) {
-            lane.supervisor.setAsideSuspended(on: lane)
+            errorLimits.setAsideSuspended()
         }
-        lane.reportQueue()
+        queue.report()
         hold.release()
     }
 
     /// Sends candidates to the lanes that own their hosts, as one message per lane.
     private func route(
-        _ candidates: [FrontierCandidate<PendingRequest>], on lane: isolated CrawlLane
+        _ candidates: [FrontierCandidate<PendingRequest>]
     ) {
         guard !candidates.isEmpty else { return }
-        let laneCount = lane.peers.count
-        guard laneCount > 1 else { return lane.send(message(candidates), to: lane) }
+        let laneCount = context.limits.laneCount
+        guard laneCount > 1 else { return control.send(message(candidates), to: 0) }
         let batches = Dictionary(grouping: candidates) { RunContext.lane(of: $0.url, count: laneCount) }
-        for (owner, batch) in batches { lane.send(message(batch), to: lane.peers[owner]) }
+        for (owner, batch) in batches { control.send(message(batch), to: owner) }
     }
 
     private func message(_ candidates: [QueueCandidate]) -> LaneMessage {
@@ -123,8 +133,7 @@ final class InMemoryCommitPath: CommitPath {
     }
 
     private func count(
-        _ candidate: FrontierCandidate<PendingRequest>, filtered reason: SkipReason,
-        in statistics: inout LaneStatistics
+        _ candidate: FrontierCandidate<PendingRequest>, filtered reason: SkipReason
     ) {
         if reason == .scope { statistics.outOfScope.count(candidate.url.host) }
         if reason == .urlTooLong {
@@ -137,40 +146,40 @@ final class InMemoryCommitPath: CommitPath {
     // MARK: Step inputs
 
     func fail(
-        _ input: StepInput, _ kind: ErrorKind, _ message: String, on lane: isolated CrawlLane
+        _ input: StepInput, _ kind: ErrorKind, _ message: String
     ) {
-        if !refetchOrigin(of: input, on: lane) {
-            lane.statistics.count(kind)
-            lane.supervisor.checkErrorLimits(kind, module: input.moduleIndex, on: lane)
+        if !refetchOrigin(of: input) {
+            statistics.count(kind)
+            errorLimits.check(kind, module: input.moduleIndex)
         }
     }
 
-    private func start(_ routed: RoutedInputs, on lane: isolated CrawlLane) {
-        lane.statistics.count(routed)
-        for input in routed.inputs { lane.start(input) }
+    private func start(_ routed: RoutedInputs) {
+        statistics.count(routed)
+        for input in routed.inputs { inputs.start(input) }
         if !routed.held.isEmpty { workflow.hold(routed.held) }
         guard !routed.parts.isEmpty || !routed.followers.isEmpty else { return }
         let started = workflow.take(routed.parts, routed.followers)
-        if started.late > 0 { lane.statistics.counters.skips[.late, default: 0] += started.late }
+        if started.late > 0 { statistics.counters.skips[.late, default: 0] += started.late }
         for task in started.tasks {
             do throws(UnreadableInput) {
-                try lane.start(task, at: nil)
+                try inputs.start(task, at: nil)
             } catch {
-                lane.statistics.count(.generate)
+                statistics.count(.generate)
             }
         }
     }
 
     /// Fetches the page that a failed input came from once more, since the input may have become stale.
     /// Returns false if that was already tried, or if no page led to the input.
-    private func refetchOrigin(of input: StepInput, on lane: isolated CrawlLane) -> Bool {
+    private func refetchOrigin(of input: StepInput) -> Bool {
         guard let origin = input.origin else { return false }
         let page = origin.page.request.identity(namespace: context.modules[input.moduleIndex].namespace)
         let step = context.steps.number(module: input.moduleIndex, node: input.nodeIndex)
         let outcome = workflow.fallBack(step, page, from: origin.at)
         if outcome == .asksAgain {
             let request = origin.page.askedAgain(for: input.nodeIndex)
-            route([builder.candidate(request, depth: origin.depth)], on: lane)
+            route([builder.candidate(request, depth: origin.depth)])
         }
         return outcome != .isOver
     }

@@ -3,10 +3,17 @@ import MocraFastPath
 /// The commit path of a run with a store. Work counts only once it is committed, and new URLs reach their
 /// lane from the store.
 final class PersistentCommitPath: CommitPath {
-    let policy = CommitPolicy(
-        pageBudget: .keepsRest, keepsDeadLetters: true, isResumable: true, buffersFrontier: true)
-
     private let context: RunContext
+    private let index: Int
+    private let lane: any DownloadLane
+    private let queue: LaneQueue
+    private let leases: LeasedPages
+    private let statistics: LaneStatistics
+    private let load: LaneLoad
+    private let control: LaneControl
+    private let inputs: LaneInputs
+    private let errorLimits: ErrorLimits
+    private let settler: LeaseSettler
     private let store: LaneStore
     private let durable: DurableRun
     private let builder: CandidateBuilder
@@ -15,8 +22,21 @@ final class PersistentCommitPath: CommitPath {
     /// The modules whose first seed origins `announce` has sent.
     private var announced: Set<Int> = []
 
-    init(_ store: LaneStore, _ context: RunContext) {
-        self.context = context
+    init(
+        _ store: LaneStore, _ parts: LaneParts, _ inputs: LaneInputs, _ errorLimits: ErrorLimits,
+        _ settler: LeaseSettler
+    ) {
+        context = parts.context
+        index = parts.index
+        lane = parts.lane
+        queue = parts.queue
+        leases = parts.leases
+        statistics = parts.statistics
+        load = parts.load
+        control = parts.control
+        self.inputs = inputs
+        self.errorLimits = errorLimits
+        self.settler = settler
         self.store = store
         durable = store.durable
         builder = CandidateBuilder(context, filtersOnlyLane: nil)
@@ -25,20 +45,20 @@ final class PersistentCommitPath: CommitPath {
 
     // MARK: Pages
 
-    func commit(_ page: Attempt, on lane: isolated CrawlLane) async -> Verdict? {
-        if durable.sieve.holdsPages { await waitForBatch(on: lane) }
-        if backlog.isFull { await waitForBacklog(on: lane) }
-        let (id, commit) = (page.id, prepare(page, on: lane))
+    func commit(_ page: Attempt) async -> Verdict? {
+        if durable.sieve.holdsPages { await waitForBatch() }
+        if backlog.isFull { await waitForBacklog() }
+        let (id, commit) = (page.id, prepare(page))
         let urlCount = commit.effects.found.count + commit.outside.reduce(0) { $0 + $1.count }
         backlog.add(urlCount)?.resume(())
-        let endSpan = context.telemetry.tracer?.begin(.commit(lane.eventPage(id)))
+        let endSpan = context.telemetry.tracer?.begin(.commit(leases.eventPage(id)))
         do throws(StoreError) {
-            lane.admission.process.commitWaits += 1
-            lane.frontier.workingSet.noteCommits(
-                waiting: lane.admission.process.commitWaits, fetching: lane.statistics.inFlight,
+            load.admission.process.commitWaits += 1
+            queue.frontier.workingSet.noteCommits(
+                waiting: load.admission.process.commitWaits, fetching: statistics.inFlight,
                 lanes: context.limits.laneCount, at: .now())
-            defer { lane.admission.process.commitWaits -= 1 }
-            try await durable.complete(commit).wait(on: lane.lane.taskExecutor)
+            defer { load.admission.process.commitWaits -= 1 }
+            try await durable.complete(commit).wait(on: lane.taskExecutor)
             backlog.add(-urlCount)?.resume(())
             endSpan?(false)
         } catch {
@@ -46,75 +66,75 @@ final class PersistentCommitPath: CommitPath {
             endSpan?(true)
             return .failRun(.store(error))
         }
-        lane.admission.process.load.pageEnded(
-            committedAt: commit.admission.endedAt ?? .now(), running: lane.workers.busyCount,
+        load.admission.process.load.pageEnded(
+            committedAt: commit.admission.endedAt ?? .now(), running: load.workers.busyCount,
             isDuringHandover: context.lifeCycle.handover?.isOpen == true, at: .now())
-        if page.entry.holdsSession { await awaitDeliveries(on: lane) }
-        finish(page, consume commit, on: lane)
+        if page.entry.holdsSession { await awaitDeliveries() }
+        finish(page, consume commit)
         return nil
     }
 
     @inline(never)
-    private func waitForBatch(on lane: isolated CrawlLane) async {
-        lane.admission.process.backlogWaits += 1
+    private func waitForBatch() async {
+        load.admission.process.backlogWaits += 1
         await withCheckedContinuation { durable.sieve.hold($0) }
-        lane.admission.process.backlogWaits -= 1
+        load.admission.process.backlogWaits -= 1
     }
 
     @inline(never)
-    private func waitForBacklog(on lane: isolated CrawlLane) async {
-        lane.admission.process.backlogWaits += 1
+    private func waitForBacklog() async {
+        load.admission.process.backlogWaits += 1
         await Awaiter<Void>.wait { backlog.wait($0) }
-        lane.admission.process.backlogWaits -= 1
+        load.admission.process.backlogWaits -= 1
     }
 
     /// Starts what a committed page has led to.
     @inline(never)
-    private func finish(_ page: Attempt, _ commit: PageCommit, on lane: isolated CrawlLane) {
+    private func finish(_ page: Attempt, _ commit: PageCommit) {
         let id = page.id
         page.hold = commit.hold
         if !commit.effects.items.isEmpty {
-            context.telemetry.events.tell(.items(lane.eventPage(id), count: commit.effects.items.count))
+            context.telemetry.events.tell(.items(leases.eventPage(id), count: commit.effects.items.count))
         }
         for (var input, place) in zip(commit.routed.inputs, commit.taskPlaces) {
             input.task = place
-            lane.start(input)
+            inputs.start(input)
         }
-        followUp(commit.admission, on: lane)
+        followUp(commit.admission)
         page.onDiscovery?(commit.admission.discovered)
-        if page.record.status == 403, page.next == nil, lane.keepsDeadLetter(id) {
-            lane.deadLetter(lane.blockedHosts.committed(page.entry, page.record))
+        if page.record.status == 403, page.next == nil, leases.keepsDeadLetter(id) {
+            settler.deadLetter(queue.blockedHosts.committed(page.entry, page.record))
         }
     }
 
     /// Returns once the lane has the URLs of its finished commits, so that a page's continuation is queued
     /// before the page releases the session. A commit that ends before its worker suspends overtakes them.
     @inline(never)
-    private func awaitDeliveries(on lane: isolated CrawlLane) async {
+    private func awaitDeliveries() async {
         await Awaiter<Void>.wait { awaiter in
             // Only a post from another thread queues behind those of the store thread.
-            Task.detached { lane.post { _ in awaiter.resume(()) } }
+            Task.detached { [lane] in lane.post { awaiter.resume(()) } }
         }
     }
 
     /// Builds a page's transaction. Its step inputs start once their rows are committed.
     @inline(never)
-    private func prepare(_ page: Attempt, on lane: isolated CrawlLane) -> PageCommit {
+    private func prepare(_ page: Attempt) -> PageCommit {
         let entry = page.entry
         // Before the links are queued, so that this lane starts none of them.
-        if page.output.stopsRun { lane.stopRun() }
+        if page.output.stopsRun { control.stopRun() }
         let source = context.itemSource(entry.payload, step: page.output.itemStep)
         var candidates = FoundRequests()
         var routed = RoutedInputs()
         var votes: [Vote] = []
         if !page.output.isFinished {
-            candidates = links(of: page, RequestLineages(parent: source.page), on: lane)
+            candidates = links(of: page, RequestLineages(parent: source.page))
             routed = router.route(page, from: entry)
-            lane.statistics.count(candidates.errors)
-            lane.statistics.count(routed)
-            votes = lane.countVotes(of: page, for: candidates.outbound)
+            statistics.count(candidates.errors)
+            statistics.count(routed)
+            votes = queue.countVotes(of: page, for: candidates.outbound)
         }
-        lane.statistics.count(page.output)
+        statistics.count(page.output)
         if let redirect = page.next {
             candidates.found.insert(builder.candidate(redirect, depth: entry.depth), at: 0)
         }
@@ -122,39 +142,39 @@ final class PersistentCommitPath: CommitPath {
             let origin = FrontierStore.originRow(of: entry, durable.frontier.modules)
             for index in routed.tasks.indices { routed.tasks[index].origin = origin }
         }
-        let commit = store.pages.makeCommit(entry, .done, page.record, &lane.frontier, &lane.statistics)
+        let commit = store.pages.makeCommit(entry, .done, page.record, &queue.frontier, statistics)
         commit.isRetryable = page.record.isTransient && page.next == nil && page.canRetryLater
         commit.votes = votes
         commit.effects.items = page.output.items
         commit.effects.items.source = source
         (commit.changes, commit.routed, commit.effects.known) = (page.changes, routed, candidates.known)
         commit.participant = page.participant
-        commit.effects.found = lane.frontier.admission.withRefusals(candidates.found)
+        commit.effects.found = queue.frontier.admission.withRefusals(candidates.found)
         if let plain = candidates.plain {
-            commit.plain = (plain, lane.frontier.admission.refusal(of: plain.template))
+            commit.plain = (plain, queue.frontier.admission.refusal(of: plain.template))
         }
         commit.excluded = candidates.excluded.map {
-            ($0, lane.frontier.admission.refusal(of: $0.template) ?? .filter)
+            ($0, queue.frontier.admission.refusal(of: $0.template) ?? .filter)
         }
         commit.outside = candidates.outside?.drafts ?? []
         if page.next == nil { commit.alias = context.urlRules.ownership.plainIdentity(of: entry.payload) }
         if context.lifeCycle.gathersCommits(
-            backlog: min(lane.frontier.ledger.queued, context.limits.workersMax))
+            backlog: min(queue.frontier.ledger.queued, context.limits.workersMax))
         {
-            durable.allowGathering(lane: lane.index)
+            durable.allowGathering(lane: index)
         }
         // The output's memory is freed before the wait, and the next page reuses it while it is still cached.
         page.output = NodeOutput()
         return commit
     }
 
-    private func links(of page: Attempt, _ lineages: RequestLineages, on lane: isolated CrawlLane)
+    private func links(of page: Attempt, _ lineages: RequestLineages)
         -> FoundRequests
     {
         guard page.participant != nil else {
             return builder.candidates(
                 of: page.output, from: page.entry, lineages,
-                outside: OutsideLinks(page, durable, context, &lane.frontier),
+                outside: OutsideLinks(page, durable, context, &queue.frontier),
                 seen: &store.queue.submitted)
         }
         var listed = ListedURLs()
@@ -166,18 +186,19 @@ final class PersistentCommitPath: CommitPath {
 
     func enqueue(
         _ requests: [Request], of input: StepInput, _ lineages: RequestLineages, origins: Set<String>,
-        isLast: Bool, on lane: isolated CrawlLane
+        isLast: Bool
     ) async -> Bool {
         var listed = ListedURLs()
         let candidates = builder.candidates(requests, from: RequestSource(input), lineages, seen: &listed)
-        lane.statistics.count(candidates.errors)
+        statistics.count(candidates.errors)
         do throws(StoreError) {
-            guard try await announce(origins, module: input.moduleIndex, on: lane) else { return false }
+            guard try await announce(origins, module: input.moduleIndex) else { return false }
             let refused = try await durable.steps.complete(
-                row(of: input), isLast: isLast, found: lane.frontier.admission.withRefusals(candidates.found),
+                row(of: input), isLast: isLast,
+                found: queue.frontier.admission.withRefusals(candidates.found),
                 known: candidates.known, origins: origins.sorted(), module: input.moduleIndex,
-                delta: lane.statistics.takeCounters(), on: lane.lane.taskExecutor)
-            for (candidate, reason) in refused { lane.statistics.note(seed: candidate, filtered: reason) }
+                delta: statistics.takeCounters(), on: lane.taskExecutor)
+            for (candidate, reason) in refused { statistics.note(seed: candidate, filtered: reason) }
         } catch {
             context.coordinator.end(.failed(.store(error)))
             return false
@@ -187,7 +208,7 @@ final class PersistentCommitPath: CommitPath {
 
     /// Waits until the shards of a module's first seed origins know them. Otherwise a link from a third shard
     /// could arrive first, and be fetched without credentials. Returns false if the lane stops meanwhile.
-    private func announce(_ origins: Set<String>, module: Int, on lane: isolated CrawlLane)
+    private func announce(_ origins: Set<String>, module: Int)
         async throws(StoreError) -> Bool
     {
         guard origins.count > 1, let outbox = durable.frontier.outbox.remote?.outbox,
@@ -195,54 +216,56 @@ final class PersistentCommitPath: CommitPath {
         else { return true }
         let rows = try await durable.steps.share(origins: origins.sorted(), module: module)
         while !outbox.areAcknowledged(rows) {
-            lane.preconditionIsolated()
-            if lane.isStopping { return false }
+            control.preconditionIsolated()
+            if control.isStopping { return false }
             // Only a closing lane cancels the sleep, and it is stopping then.
             try? await Task.sleep(for: .milliseconds(10))
         }
         return true
     }
 
-    func receive(_ update: FrontierUpdate, on lane: isolated CrawlLane) {
+    func receive(_ update: FrontierUpdate) {
         switch update {
         case .candidates: preconditionFailure("a persistent run received URLs that bypassed its store")
         case .resumed(let hasHeldHosts, let hold):
-            store.queue.resume(hasHeldHosts: hasHeldHosts, &lane.frontier)
+            store.queue.resume(hasHeldHosts: hasHeldHosts, &queue.frontier)
             hold.release()
         case .delivery(.transferred(let admission, let hold)):
-            followUp(admission, on: lane)
+            followUp(admission)
             hold.release()
-        case .delivery(let delivery): store.queue.receive(delivery, &lane.frontier, &lane.statistics)
+        case .delivery(let delivery): store.queue.receive(delivery, &queue.frontier, statistics)
         }
     }
 
     // MARK: Step inputs
 
     func fail(
-        _ input: StepInput, _ kind: ErrorKind, _ message: String, on lane: isolated CrawlLane
+        _ input: StepInput, _ kind: ErrorKind, _ message: String
     ) {
         let module = input.moduleIndex
         let letter = Tally.deadLetter(module: context.modules[module].name, kind)
-        durable.steps.bury(row(of: input), kind, message, delta: lane.statistics.takeCounters()) {
-            lane.post { lane in
-                lane.statistics.meter.count(letter)
-                lane.supervisor.checkErrorLimits(kind, module: module, on: lane)
+        let path = control.bind(self)
+        durable.steps.bury(row(of: input), kind, message, delta: statistics.takeCounters()) {
+            path.post {
+                $0.statistics.meter.count(letter)
+                $0.errorLimits.check(kind, module: module)
             }
         }
     }
 
     /// Reports the seeds that an admission refused, and starts the step inputs that it released.
-    private func followUp(_ admission: FrontierStore.Admission, on lane: isolated CrawlLane) {
+    private func followUp(_ admission: FrontierStore.Admission) {
         for (candidate, reason) in admission.refusedStarts {
-            lane.statistics.note(seed: candidate, filtered: reason)
+            statistics.note(seed: candidate, filtered: reason)
         }
         for (task, place) in admission.started {
             do throws(UnreadableInput) {
-                try lane.start(task, at: place)
+                try inputs.start(task, at: place)
             } catch {
                 let letter = Tally.deadLetter(module: error.module, .generate)
-                durable.steps.bury(place, .generate, error.message, delta: lane.statistics.takeCounters()) {
-                    lane.post { $0.statistics.meter.count(letter) }
+                let path = control.bind(self)
+                durable.steps.bury(place, .generate, error.message, delta: statistics.takeCounters()) {
+                    path.post { $0.statistics.meter.count(letter) }
                 }
             }
         }

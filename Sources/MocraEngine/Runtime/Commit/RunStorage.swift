@@ -4,15 +4,6 @@ enum RunStorage: Sendable {
     /// The board is nil for a store that is not a directory.
     case persistent(DurableRun, LeaseBoard?)
 
-    func open(lane: Int, _ context: RunContext) -> (path: any CommitPath, store: LaneStore?) {
-        switch self {
-        case .inMemory(let workflow): return (InMemoryCommitPath(workflow, lane: lane, context), nil)
-        case .persistent(let durable, let board):
-            let store = LaneStore(durable, board, lane: lane, context)
-            return (PersistentCommitPath(store, context), store)
-        }
-    }
-
     /// The step inputs that wait for approval.
     var suspensions: SuspensionMeter {
         switch self {

@@ -8,7 +8,7 @@ struct StoredPages {
     /// - Parameter lacksRobots: Whether the reason is a robots.txt that could not be read.
     func filter(
         _ page: Attempt, _ reason: SkipReason, lacksRobots: Bool, _ frontier: inout LaneFrontier,
-        _ statistics: inout LaneStatistics
+        _ statistics: LaneStatistics
     ) {
         var record: FetchRecord?
         if page.rules?.logsRefusals == true || page.record.status > 0 {
@@ -16,7 +16,7 @@ struct StoredPages {
             record?.error = ErrorKind(rawValue: reason.rawValue) ?? .scope
             record?.message = reason.explanation
         }
-        let commit = makeCommit(page.entry, .filtered(reason), record, &frontier, &statistics)
+        let commit = makeCommit(page.entry, .filtered(reason), record, &frontier, statistics)
         (commit.changes, commit.participant) = (page.changes, page.participant)
         commit.isRetryable = lacksRobots && page.canRetryLater
         // An input already has its row, and must not get a second one.
@@ -25,9 +25,9 @@ struct StoredPages {
     }
 
     func fail(
-        _ page: Attempt, _ kind: ErrorKind, _ frontier: inout LaneFrontier, _ statistics: inout LaneStatistics
+        _ page: Attempt, _ kind: ErrorKind, _ frontier: inout LaneFrontier, _ statistics: LaneStatistics
     ) {
-        let commit = makeCommit(page.entry, .dead(kind), page.record, &frontier, &statistics)
+        let commit = makeCommit(page.entry, .dead(kind), page.record, &frontier, statistics)
         (commit.changes, commit.participant) = (page.changes, page.participant)
         durable.settle(commit)
     }
@@ -35,9 +35,9 @@ struct StoredPages {
     /// Records a failed attempt, before the lane queues the page again.
     func retry(
         _ page: Attempt, afterMs: Int, cause: RetryCause, _ frontier: inout LaneFrontier,
-        _ statistics: inout LaneStatistics
+        _ statistics: LaneStatistics
     ) {
-        let commit = makeCommit(frontier.entry(page.id), .done, page.record, &frontier, &statistics)
+        let commit = makeCommit(frontier.entry(page.id), .done, page.record, &frontier, statistics)
         switch cause {
         case .target: commit.tries.retries += 1
         case .machine: commit.tries.localRetries += 1
@@ -61,7 +61,7 @@ struct StoredPages {
     /// Creates a page's commit with its budget charges and the lane's counters since its last commit.
     func makeCommit(
         _ entry: RequestEntry<PendingRequest>, _ settlement: FrontierStore.Settlement, _ record: FetchRecord?,
-        _ frontier: inout LaneFrontier, _ statistics: inout LaneStatistics
+        _ frontier: inout LaneFrontier, _ statistics: LaneStatistics
     ) -> PageCommit {
         let commit = PageCommit(entry, settlement, record)
         let budget = frontier.hosts[entry.host].budget

@@ -42,7 +42,7 @@ final class StoredQueue {
     // MARK: Paging
 
     func receive(
-        _ delivery: StoreDelivery, _ frontier: inout LaneFrontier, _ statistics: inout LaneStatistics
+        _ delivery: StoreDelivery, _ frontier: inout LaneFrontier, _ statistics: LaneStatistics
     ) {
         switch delivery {
         case .transferred: preconditionFailure("the result of a transfer is for the commit path")
@@ -99,7 +99,7 @@ final class StoredQueue {
     /// intact. Returns false if the lane must skip the request instead.
     func hold(
         _ id: RequestID, _ reason: SkipReason, _ frontier: inout LaneFrontier,
-        _ statistics: inout LaneStatistics
+        _ statistics: LaneStatistics
     ) -> Bool {
         guard holdsHosts, let hold = HoldReason(reason) else { return false }
         let page = frontier.entry(id).payload

@@ -26,54 +26,10 @@ final class ExternalRunServices: ExternalServices {
 
     func fetch(_ request: Request, proxy: FetchProxy?) async throws(FetchError) -> OwnedAnswer {
         guard let lane = lane.withLock({ $0 }) else { throw .cancellation }
-        var page = PendingRequest(request: request, moduleIndex: module, nodeIndex: 0, parent: nil)
-        page.request.normalizeURL()
-        return try await fetch(page, proxy: proxy, on: lane)
-    }
-
-    private func fetch(_ page: PendingRequest, proxy: FetchProxy?, on lane: isolated CrawlLane)
-        async throws(FetchError) -> OwnedAnswer
-    {
-        let context = lane.context
-        guard !lane.isClosing, let step = context.modules[module].external else { throw .cancellation }
-        guard !lane.frontier.hosts.rules.order(for: page.request.url.host).isDropped else {
-            throw Subrequest.refusal("the host is blocked")
+        let page = PendingRequest(request: request, moduleIndex: module, nodeIndex: 0, parent: nil)
+        return try await lane.run { lane throws(FetchError) in
+            try await lane.externalFetcher.fetch(page, proxy: proxy)
         }
-        if let changes = context.sessions.storeGivenCookies(of: page, step) {
-            lane.store?.durable.save(changes)
-        }
-        var gaps = PageGaps()
-        step.credentials.reportWithheld(from: page, context.seeds, to: &gaps)
-        lane.statistics.count(gaps)
-        var request = lane.requestBuilder.request(for: page, isPaced: true, isPage: false)
-        request.mediaBytesMax = nil
-        if let proxy { request.proxy = .through(proxy) }
-        let answer = try await Self.send(
-            Subrequest(request, for: page.request, of: module, .navigation), on: lane)
-        guard !lane.isClosing else { throw .cancellation }
-        let response = Response(
-            Download(answer), pending: page, depth: 0, fetchMs: 0, fetchedAt: .now(),
-            robotsPolicy: context.politeness.pageRobots[module])
-        if let changes = context.sessions.takeCookies(response, module: module) {
-            lane.store?.durable.save(changes)
-        }
-        return answer
-    }
-
-    /// Repeats a request that could not leave, as during its host's backoff.
-    private static func send(_ subrequest: Subrequest, on lane: isolated CrawlLane) async throws(FetchError)
-        -> OwnedAnswer
-    {
-        for _ in 0..<ResponseClassifier.localRetriesMax {
-            do throws(FetchError) {
-                return try await SubrequestClient.fetch(subrequest, from: lane)
-            } catch {
-                guard error.kind == .internal, error.isRetryable else { throw error }
-            }
-            try? await Task.sleep(for: .milliseconds(ResponseClassifier.localRetryMs))
-            if Task.isCancelled || lane.isStopping { throw .cancellation }
-        }
-        return try await SubrequestClient.fetch(subrequest, from: lane)
     }
 }
 

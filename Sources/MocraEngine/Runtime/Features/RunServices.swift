@@ -13,12 +13,12 @@ struct RunServices: Sendable {
         self.context = context
     }
 
-    func isStopping() async -> Bool { await lanes[0].isStopping }
+    func isStopping() async -> Bool { await lanes[0].run { $0.parts.control.isStopping } }
 
     /// The counters of the lanes and of the store.
     func progress() async -> RunProgress {
         var progress = RunProgress()
-        for lane in lanes { progress.add(await lane.report()) }
+        for lane in lanes { progress.add(await lane.run { $0.inspector.report() }) }
         if let durable = context.durable { progress.add(await durable.counts()) }
         return progress
     }
@@ -29,21 +29,16 @@ struct RunServices: Sendable {
     /// - Parameter again: Whether pages are queued that this run has fetched before.
     func enqueue(_ pages: [(page: PendingRequest, depth: Int)], again: Bool) async throws(StoreError) -> Int {
         guard !pages.isEmpty, let durable = context.durable else { return 0 }
-        let found = await lanes[0].admissible(pages)
+        let found = await lanes[0].run { $0.additions.admissible(pages) }
         return found.isEmpty ? 0 : try await durable.requeues.add(found, known: 0, isAgain: again).newCount
     }
 
     /// Refuses every queued URL, now and from now on.
-    func withdrawAll() { for lane in lanes { lane.post { $0.dropAllHosts() } } }
+    func withdrawAll() { for lane in lanes { lane.withdrawAll() } }
 
-    /// Fetches a finished page once more on its host's turn. The parameters are those of `RefetchClient`.
-    func refetch(
-        _ page: PendingRequest, earlierStatus: Int, recorder: Subrequest.Recorder,
-        prepare: @escaping @Sendable (StageServices) async -> String?
-    ) async -> RefetchClient.Outcome {
-        await RefetchClient(
-            context: context, page: page, earlierStatus: earlierStatus, recorder: recorder, prepare: prepare
-        ).fetch(on: lanes[0])
+    /// Fetches a finished page once more on its host's turn.
+    func refetch(_ job: RefetchClient.Job) async -> RefetchClient.Outcome {
+        await lanes[0].run { await $0.refetches.fetch(job) }
     }
 
     /// What a module's `ExternalNode` may ask of the run.

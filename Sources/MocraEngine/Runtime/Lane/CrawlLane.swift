@@ -31,52 +31,26 @@ import MocraFastPath
 
     nonisolated let lane: any DownloadLane
     nonisolated let pulse = LanePulse()
-    let index: Int
     let context: RunContext
-    let commitPath: any CommitPath
-    /// Nil for an in-memory run.
-    let store: LaneStore?
-    /// Follows the frontier's URLs. Nil if a store has the ledger.
-    private let queuedURLs: WorkGauge?
     let policy: CommitPolicy
-    let requestBuilder: FetchRequestBuilder
-    let pipeline: Pipeline
-    private(set) var peers: [CrawlLane] = []
+    let index: Int
 
-    // The parts that perform a worker's jobs. Each has the lane as its isolation.
-    let generator: RequestGenerator
-    let fetcher: LaneFetcher
-    let subrequests: SubrequestClient
-    let reachability: Reachability
-    let bottlenecks: BottleneckWatch
-    /// Nil for a downloader that has no network of ours.
-    private let loop: RingLoop?
-    var robots: RobotsFetcher { RobotsFetcher(context: context) }
-    var pages: PageProcessor { PageProcessor(context: context) }
-    var failures: FailureHandler { FailureHandler(context: context) }
-    var supervisor: ModuleSupervisor { ModuleSupervisor(context: context) }
-    private var steering: LaneSteering { LaneSteering(context: context, lane: index, queue: store?.queue) }
-    nonisolated var shards: ShardClient { ShardClient(context: context) }
+    private let helpers: LaneHelpers
+    private let queue: LaneQueue
+    private let statistics: LaneStatistics
+    private let load: LaneLoad
+    private let control: LaneControl
+    private let calls: ModuleCalls
+    private let settler: LeaseSettler
+    private let reachability: Reachability
+    private let bottlenecks: BottleneckWatch
+    private var steering: LaneSteering { LaneSteering(context: context, lane: index, queue: queue.stored) }
 
-    var frontier: LaneFrontier
-    var random: RandomSource
-    var classifier: ResponseClassifier
-    var statistics: LaneStatistics
-    var blockedHosts = BlockedHostWatch()
-    /// Leased pages that have failed, and whose step must still hear of that.
-    var unreported: [(id: RequestID, failure: FetchFailure)] = []
-    var admission: AdmissionMachine
-    var workers: WorkerPool
-    private var memory: MemoryBudget.Share?
     /// When the rate limit of its module lets the request that was chosen last begin.
     private var pacedTurn: LoopInstant?
     private var jobsDone: UInt8 = 0
     /// The run is to stop, because the last page of its budget was chosen.
     private var isBudgetUsed = false
-    private(set) var isStopping = false
-    private(set) var isClosing = false
-
-    var deadlines: ModuleDeadlines
     /// Wakes the lane when a host becomes ready, or when a limit on workers or queues may have eased.
     private var hostAlarm: LaneAlarm
 
@@ -84,54 +58,33 @@ import MocraFastPath
     nonisolated let unownedExecutor: UnownedSerialExecutor
 
     init(_ lane: any DownloadLane, index: Int, context: RunContext, features: [any Feature]) {
-        let (commitPath, store) = context.storage.open(lane: index, context)
-        let (limits, politeness) = (context.limits, context.politeness)
+        let parts = LaneParts(lane, index: index, context, features, pulse)
+        let helpers = LaneHelpers(parts)
         self.lane = lane
         unsafe unownedExecutor = lane.executor
-        self.index = index
         self.context = context
-        self.commitPath = commitPath
-        self.store = store
-        queuedURLs = store == nil ? WorkGauge(context.coordinator) : nil
-        policy = commitPath.policy
-        let pipeline = Pipeline(features)
-        self.pipeline = pipeline
-        requestBuilder = FetchRequestBuilder(context, stages: pipeline.headers)
-        frontier = FrontierMachine(
-            limits.frontier, seenElsewhere: policy.buffersFrontier, restartedAt: politeness.restartedAt,
-            places: politeness.addressPlaces, domains: politeness.domains, weights: politeness.weights,
-            lane: index,
-            idleBytesMax: limits.idleHostBytes)
-        frontier.hosts.rules.lists = context.plan.blockLists?.current ?? []
-        frontier.hasOneModule = context.modules.count == 1
-        frontier.sites.rateGroups = politeness.rateGroups
-        frontier.sites.failureBudget = politeness.failureBudget
-        frontier.hosts.hasStoredHosts = politeness.restartedAt != nil
-        random = RandomSource(seed: context.retries.seed &+ UInt64(index))
-        classifier = context.retries.classifier
-        statistics = LaneStatistics(context)
-        generator = RequestGenerator(context)
-        fetcher = LaneFetcher(context)
-        subrequests = SubrequestClient(context)
-        reachability = Reachability(context, lane)
-        bottlenecks = BottleneckWatch(lane)
-        loop = (lane as? any NetworkLane)?.ringLoop
-        workers = WorkerPool(limit: limits.workersMax)
-        let load = LoadLimitMachine(
-            limitMax: limits.workersMax,
-            context.lifeCycle.handover == nil ? .run(lanes: limits.laneCount) : .shard)
-        admission = AdmissionMachine(process: ProcessMachine(load, sinkBytesMax: context.limits.sinkBytesMax))
-        deadlines = ModuleDeadlines(lane, timeoutMs: limits.moduleTimeoutMs, pulse: pulse)
+        policy = parts.policy
+        self.index = index
+        self.helpers = helpers
+        queue = parts.queue
+        statistics = parts.statistics
+        load = parts.load
+        control = parts.control
+        calls = parts.calls
+        settler = helpers.settler
+        reachability = helpers.reachability
+        bottlenecks = helpers.bottlenecks
         hostAlarm = LaneAlarm(lane)
-        memory = context.queueMemory.map(MemoryBudget.Share.init)
     }
 
     // MARK: Life cycle
 
     /// Sets the run's lanes and installs the alarms' actions. Call it before anything else.
     func connect(_ peers: [CrawlLane]) {
-        self.peers = peers
-        deadlines.onExpiry { [weak self] in self?.assumeIsolated { $0.supervisor.abandonHungCalls(on: $0) } }
+        control.connect(self, peers: peers)
+        calls.deadlines.onExpiry { [weak self] in
+            self?.assumeIsolated { $0.helpers.supervisor.abandonHungCalls() }
+        }
         hostAlarm.action = { [weak self] in
             self?.assumeIsolated { lane in
                 lane.hostAlarm.fired()
@@ -147,43 +100,43 @@ import MocraFastPath
     /// Looks for work again after a pause of the whole run. From any thread.
     nonisolated func resume() { post { $0.pump() } }
 
-    /// Stops this lane at once, and the others soon.
-    func stopRun(_ cause: RunCoordinator.StopCause = .asked) {
-        _ = context.coordinator.noteStop(cause)
-        stop()
-        for peer in peers where peer !== self { peer.requestStop() }
-    }
-
-    private func stop() {
-        guard !isStopping else { return }
+    func stop() {
+        guard !control.isStopping else { return }
         context.coordinator.endCapacityWaits()
-        store?.stop()
-        isStopping = true
-        fetcher.dismissWaitingPages(on: self)
-        while let page = unreported.popLast() { settle(attempt(page.id), .putBack()) }
+        helpers.parts.store?.stop()
+        control.beginStopping()
+        helpers.fetcher.dismissWaitingPages()
+        while let page = settler.unreported.popLast() { settler.settle(attempt(page.id), .putBack()) }
         context.coordinator.laneStopped()
     }
 
-    /// Whether leased pages that have not been fetched yet go back to the queue. True while the lane stops,
-    /// unless the page budget stopped it: the budget's last pages are still fetched.
-    var dismissesWaitingPages: Bool { isStopping && context.coordinator.stopCause != .maxPages }
+    /// Refuses every queued URL, now and from now on. From any thread.
+    nonisolated func withdrawAll() {
+        post { lane in
+            lane.queue.frontier.hosts.rules.dropsAll = true
+            lane.queue.frontier.applyRules()
+            if !lane.control.isClosing { lane.pump() }
+        }
+    }
 
     /// Cancels the workers, and returns when none is left. After a run that completed or drained, they have
     /// no work that matters.
     func close() async -> Closing {
         stop()
-        isClosing = true
-        workers.cancelAll()
+        control.beginClosing()
+        load.workers.cancelAll()
         hostAlarm.cancel()
         bottlenecks.alarm.cancel()
-        deadlines.beginClosing()
-        if !workers.isEmpty {
-            unsafe await withUnsafeContinuation { unsafe workers.notifyWhenEmpty(.init(continuation: $0)) }
+        calls.deadlines.beginClosing()
+        if !load.workers.isEmpty {
+            unsafe await withUnsafeContinuation {
+                unsafe load.workers.notifyWhenEmpty(.init(continuation: $0))
+            }
         }
-        deadlines.cancelAlarm()
-        peers = []
-        memory?.report(0)
-        return Closing(isHeld: workers.hasAbandoned, isLedgerRight: isLedgerRight())
+        calls.deadlines.cancelAlarm()
+        control.disconnectPeers()
+        queue.close()
+        return Closing(isHeld: load.workers.hasAbandoned, isLedgerRight: queue.isLedgerRight())
     }
 
     // MARK: Workers
@@ -192,61 +145,44 @@ import MocraFastPath
     @inline(never)
     func pump() {
         pageHosts()
-        subrequests.admitWaiters(on: self)
+        helpers.slots.admitWaiters()
         tellServed()
-        if let hold = admission.hold(facts, at: .now()) {
+        if let hold = load.admission.hold(facts, at: .now()) {
             // The window wakes the lanes in turn, so only one with work may join its queue.
             if hold.reason != .window || hasWork() { wait(for: hold) }
             return
         }
         guard hasWork() else { return }
-        workers.wake { number in
+        load.workers.wake { number in
             Task { await LaneWorker.$number.withValue(number) { await self.work(number) } }
         }
     }
 
-    /// Moves hosts and their URLs in and out of memory.
-    private func pageHosts() {
-        guard !isStopping, let queue = store?.queue else { return }
-        for host in queue.evict(&frontier) {
-            blockedHosts.evict(host.index)
-            statistics.hostTimings.evict(host.index, named: host.name)
-        }
-        // The other runs of a node have their URLs in memory too.
-        let own = context.limits.bufferedURLsMax
-        let shared = memory?.limit(holding: frontier.requestsHeld, of: context.limits.runtimeURLsMax)
-        queue.refill(&frontier, urlsMax: min(own, shared ?? own))
-    }
-
-    /// Makes the run's outstanding work agree with the frontier. That may complete an in-memory run.
-    func reportQueue() { queuedURLs?.set(frontier.table.count) }
+    private func pageHosts() { if !control.isStopping { queue.pageHosts(statistics) } }
 
     /// Tells other lanes which of their hosts may now fetch from an address.
     private func tellServed() {
         // Nobody waits for an address when the run ends, and the other lanes may be gone.
-        guard !isClosing else { return }
-        for served in frontier.takeServedElsewhere() { send(.served(served.host), to: peers[served.lane]) }
+        guard !control.isClosing else { return }
+        for served in queue.frontier.takeServedElsewhere() {
+            control.send(.served(served.host), to: served.lane)
+        }
     }
 
-    var facts: AdmissionMachine.Facts {
+    private var facts: AdmissionMachine.Facts {
         AdmissionMachine.Facts(
-            isSuspended: isStopping || context.isPaused, busyWorkers: workers.busyCount,
+            isSuspended: control.isStopping || context.isPaused, busyWorkers: load.workers.busyCount,
             handoverEnd: context.lifeCycle.handover?.end, isPathDown: reachability.holdsBack,
-            hasWindowQueue: loop?.hasWindowQueue == true)
-    }
-
-    var mayWaitForWindow: Bool {
-        loop?.hasWindowQueue == true
-            || loop?.windowState.map { $0.limit != nil || 2 * statistics.inFlight > $0.share } ?? false
+            hasWindowQueue: load.loop?.hasWindowQueue == true)
     }
 
     /// Arranges a `pump` for the end of a hold, unless its cause does that.
     private func wait(for hold: LaneHold) {
         if let end = hold.until { hostAlarm.set(at: end) }
-        guard hold.reason == .window, admission.path.waitForWindow() else { return }
-        loop?.whenWindowQueueEmpties { [weak self] in
+        guard hold.reason == .window, load.admission.path.waitForWindow() else { return }
+        load.loop?.whenWindowQueueEmpties { [weak self] in
             self?.assumeIsolated { lane in
-                lane.admission.path.windowOpened()
+                lane.load.admission.path.windowOpened()
                 lane.pump()
             }
         }
@@ -255,19 +191,20 @@ import MocraFastPath
     /// Runs once a second while the lane has URLs.
     private func tick() {
         let now = LoopInstant.now()
-        let (reason, hasWorkingHost) = frontier.waits.take(at: now)
-        bottlenecks.sample(hosts: reason, on: self)
-        let isBusy = hasWorkingHost || admission.hold(facts, at: now) != nil || reachability.outage != nil
-        let abandoned = frontier.abandonExpiredHosts(isBusy: isBusy, at: now)
-        if let budget = frontier.sites.failureBudget { context.shard.calls?.progress.note(budget) }
-        for host in abandoned { failures.abandoned(host, at: now, on: self) }
+        let (reason, hasWorkingHost) = queue.frontier.waits.take(at: now)
+        bottlenecks.sample(hosts: reason, facts)
+        let isBusy =
+            hasWorkingHost || load.admission.hold(facts, at: now) != nil || reachability.outage != nil
+        let abandoned = queue.frontier.abandonExpiredHosts(isBusy: isBusy, at: now)
+        if let budget = queue.frontier.sites.failureBudget { context.shard.calls?.progress.note(budget) }
+        for host in abandoned { helpers.robots.abandoned(host, at: now) }
         if !abandoned.isEmpty { pump() }
     }
 
     private func hasWork() -> Bool {
-        if generator.hasNext || !unreported.isEmpty { return true }
-        frontier.holdsNewHosts = reachability.holdsNewHosts
-        guard let readyAt = frontier.readyAt else { return false }
+        if helpers.inputs.hasNext || !settler.unreported.isEmpty { return true }
+        queue.frontier.holdsNewHosts = reachability.holdsNewHosts
+        guard let readyAt = queue.frontier.readyAt else { return false }
         if readyAt <= LoopInstant.now() { return true }
         hostAlarm.set(at: readyAt)
         bottlenecks.start()
@@ -281,24 +218,24 @@ import MocraFastPath
                 // Several jobs may have become ready at once, so wake another worker.
                 pump()
                 await perform(job)
-                if let module = workers.takeAbandoned(number) {
+                if let module = load.workers.takeAbandoned(number) {
                     if let module { context.errorWatch.gaveThreadBack(module: module) }
                     return
                 }
-                if reachability.needsWatcher { await reachability.waitForRecovery(on: self) }
+                if reachability.needsWatcher { await reachability.waitForRecovery() }
                 jobsDone &+= 1
-                if jobsDone == 0, !isLedgerRight() {
-                    context.coordinator.end(.failed(.ledger(frontier.ledger)))
+                if jobsDone == 0, !queue.isLedgerRight() {
+                    context.coordinator.end(.failed(.ledger(queue.frontier.ledger)))
                 }
                 context.coordinator.ended()
                 continue
             }
-            if isClosing { return workers.remove(number) }
-            if workers.retires(number) { return }
+            if control.isClosing { return load.workers.remove(number) }
+            if load.workers.retires(number) { return }
             // Without a preference the worker would resume by way of the global pool.
             await withTaskExecutorPreference(lane.taskExecutor) {
-                unsafe await withUnsafeContinuation { unsafe workers.park(.init(continuation: $0)) }
-                workers.resumed()
+                unsafe await withUnsafeContinuation { unsafe load.workers.park(.init(continuation: $0)) }
+                load.workers.resumed()
             }
         }
     }
@@ -308,26 +245,31 @@ import MocraFastPath
         let page: Attempt
         let verdict: Verdict
         switch job {
-        case .generate(let input): return await generator.generate(input, on: self)
-        case .robots(let ticket): return await robots.fetch(ticket, on: self)
+        case .generate(let input): return await helpers.generator.generate(input)
+        case .robots(let ticket): return await helpers.robots.fetch(ticket)
         case .lookup(let url, let host):
-            await reachability.lookUp(url, host: host, on: self)
+            await reachability.lookUp(url, host: host)
             return pump()
         case .page(let id, let turn):
             page = attempt(id)
-            verdict = await pages.crawl(page, at: turn, on: self)
+            verdict = await helpers.pages.crawl(page, at: turn)
         case .fail(let id, let failure, let wasTried):
             page = attempt(id)
-            verdict = await failures.hostFailed(page, failure, wasTried: wasTried, on: self)
+            verdict = await helpers.failures.hostFailed(page, failure, wasTried: wasTried)
         case .answer(let id, let sitemaps):
             page = attempt(id)
-            verdict = await KnownSitemaps.answer(page, with: sitemaps, on: self)
+            verdict = await helpers.sitemaps.answer(page, with: sitemaps)
         case .report(let id, let failure):
             page = attempt(id)
-            verdict = await failures.giveUp(page, failure, wasTried: true, on: self)
+            verdict = await helpers.failures.giveUp(page, failure, wasTried: true)
         }
-        await pages.finish(page, verdict, on: self)
+        await helpers.pages.finish(page, verdict)
         pump()
+    }
+
+    @inline(never)
+    private func attempt(_ id: RequestID) -> Attempt {
+        Attempt(id, queue.frontier.entry(id), helpers.parts.leases.stepRules(id), StageServices(self))
     }
 
     // MARK: Scheduling
@@ -337,7 +279,7 @@ import MocraFastPath
     private func nextJob() -> Job? {
         var facts = facts
         facts.busyWorkers -= 1
-        if let hold = admission.hold(facts, at: .now()) {
+        if let hold = load.admission.hold(facts, at: .now()) {
             wait(for: hold)
             return nil
         }
@@ -347,55 +289,57 @@ import MocraFastPath
         if job != nil {
             context.coordinator.began()
             reachability.jobStarted()
-            admission.path.jobStarted()
-            if let share = loop?.windowState?.share { frontier.robotsQueue.priorityMax = max(1, share / 8) }
+            load.admission.path.jobStarted()
+            if let share = load.loop?.windowState?.share {
+                queue.frontier.robotsQueue.priorityMax = max(1, share / 8)
+            }
             bottlenecks.start()
         }
         // This must follow `began`, or the run would seem drained before its last page.
-        if isBudgetUsed { stopRun(.maxPages) }
+        if isBudgetUsed { control.stopRun(.maxPages) }
         return job
     }
 
     private func chooseJob() -> Job? {
-        if let input = generator.next() { return .generate(input) }
-        frontier.holdsNewHosts = reachability.holdsNewHosts
+        if let input = helpers.inputs.next() { return .generate(input) }
+        queue.frontier.holdsNewHosts = reachability.holdsNewHosts
         for _ in 0..<Self.skipsMax {
-            if let (id, failure) = unreported.popLast() { return .report(id, failure) }
+            if let (id, failure) = settler.unreported.popLast() { return .report(id, failure) }
             let now = LoopInstant.now()
             pacedTurn = nil
             let action =
                 context.politeness.hasModuleRates || context.errorWatch.holdsAny
-                ? frontier.next(at: now) { self.gate($0.moduleIndex, isFetch: $1, at: now) }
-                : frontier.next(at: now)
-            if context.politeness.hasModuleRates { store?.queue.pager.requestsPostponed(&frontier) }
+                ? queue.frontier.next(at: now) { self.gate($0.moduleIndex, isFetch: $1, at: now) }
+                : queue.frontier.next(at: now)
+            if context.politeness.hasModuleRates { queue.stored?.pager.requestsPostponed(&queue.frontier) }
             switch action {
-            case .fetch(let id) where frontier.entry(id).subject.payload.request.has(.unfetched):
-                frontier.undoFirstStart(id)
+            case .fetch(let id) where queue.frontier.entry(id).subject.payload.request.has(.unfetched):
+                queue.frontier.undoFirstStart(id)
                 return .report(id, .notSent)
             case .fetch(let id):
-                if frontier.entry(id).subject.payload.nodeIndex != 0,
-                    let sitemaps = KnownSitemaps.named(for: id, on: self)
+                if queue.frontier.entry(id).subject.payload.nodeIndex != 0,
+                    let sitemaps = helpers.sitemaps.named(for: id)
                 {
-                    frontier.undoFirstStart(id)
+                    queue.frontier.undoFirstStart(id)
                     return .answer(id, sitemaps: sitemaps)
                 }
-                if frontier.entry(id).starts != 1 || takePageBudget(id, at: now) {
-                    if let pacedTurn, pacedTurn > now { frontier.awaitsTurn(id, until: pacedTurn) }
+                if queue.frontier.entry(id).starts != 1 || takePageBudget(id, at: now) {
+                    if let pacedTurn, pacedTurn > now { queue.frontier.awaitsTurn(id, until: pacedTurn) }
                     return .page(id, pacedTurn)
                 }
                 if policy.pageBudget == .keepsRest { return nil }
             case .setAside(let id):
-                let entry = frontier.entry(id)
-                frontier.setAside(id)
+                let entry = queue.frontier.entry(id)
+                queue.frontier.setAside(id)
                 if entry.awaitsDemotion {
-                    store?.queue.demote(entry, &frontier)
+                    queue.stored?.demote(entry, &queue.frontier)
                 } else {
-                    setAside(entry.payload)
+                    queue.setAside(entry.payload)
                 }
             case .fetchRobots(let ticket): return .robots(ticket)
             case .skip(let id, let reason):
-                if store?.queue.hold(id, reason, &frontier, &statistics) != true {
-                    end(attempt(id), .filter(reason))
+                if queue.stored?.hold(id, reason, &queue.frontier, statistics) != true {
+                    settler.end(attempt(id), .filter(reason))
                 }
             case .fail(let id, let failure, let wasTried): return .fail(id, failure, wasTried: wasTried)
             case .lookup(let url, let host): return .lookup(url, host: host)
@@ -426,23 +370,23 @@ import MocraFastPath
     /// Charges a page's first fetch to the run's budget. If none is left, ends the lease and returns false.
     private func takePageBudget(_ id: RequestID, at now: LoopInstant) -> Bool {
         if context.shard.allowance?.take() == false {
-            frontier.undoFirstStart(id)
-            settle(attempt(id), .putBack())
+            queue.frontier.undoFirstStart(id)
+            settler.settle(attempt(id), .putBack())
             return false
         }
-        classifier.errors.began(at: now)
+        helpers.parts.retries.classifier.errors.began(at: now)
         switch (context.budgets.takePage(), policy.pageBudget) {
         case (.granted, _): break
         case (.grantedLast, .keepsRest): isBudgetUsed = true
         case (.grantedLast, .filtersRest):
             filterUnstarted()
-            for peer in peers where peer !== self { peer.post(.pageBudgetUsed) }
+            control.postToOthers(.pageBudgetUsed)
         case (.refused, .keepsRest):
-            settle(attempt(id), .putBack())
+            settler.settle(attempt(id), .putBack())
             isBudgetUsed = true
             return false
         case (.refused, .filtersRest):
-            settle(attempt(id), .filter(.budget))
+            settler.settle(attempt(id), .filter(.budget))
             filterUnstarted()
             return false
         }
@@ -450,84 +394,28 @@ import MocraFastPath
     }
 
     private func filterUnstarted() {
-        frontier.refuseUnstarted(.budget)
-        reportQueue()
-    }
-
-    // MARK: Step inputs
-
-    func start(_ input: StepInput) {
-        generator.add(input)
-        pump()
-    }
-
-    /// Decodes and queues an input that a join or a gate released. The caller has work outstanding.
-    func start(_ task: StoredStepInput, at place: StoredStepInput.Position?) throws(UnreadableInput) {
-        do {
-            start(try StepInput(task, at: place, context))
-        } catch {
-            let (module, step) = context.steps.names(task.node)
-            let message = "step \"\(step)\" cannot read its input: \(error)"
-            statistics.note(url: task.parent?.href ?? "", kind: ErrorKind.generate.rawValue, message)
-            throw UnreadableInput(module: module, message: message)
-        }
-    }
-
-    // MARK: Module calls
-
-    /// Marks a page as inside module code, until `endCall` or `CrashMarks.clear`.
-    func mark(_ id: RequestID) async -> Int? {
-        guard let place = frontier.entry(id).subject.payload.place,
-            context.modules[frontier.entry(id).subject.payload.moduleIndex].external == nil
-        else { return nil }
-        return await store?.marks.set(.request(place.key), deaths: place.deaths)
-    }
-
-    /// Ends the calling worker's module call. Returns false if the call had expired, so that its work has
-    /// already been retried or failed.
-    @inline(never)
-    func endCall() -> Bool {
-        guard let call = deadlines.end() else { return false }
-        if let slot = call.mark { store?.marks.clear(slot) }
-        return true
-    }
-
-    /// Whether to discard what a cancelled module returns. It may be partial, and a resume repeats the call.
-    var isAborted: Bool { isClosing && policy.isResumable }
-
-    /// Called after a suspended module's page has left the frontier. The page stops counting as outstanding,
-    /// but the ledger still counts it as queued.
-    func setAside(_ pending: PendingRequest) {
-        store?.queue.pager.setAside(pending, &frontier)
-        reportQueue()
+        queue.frontier.refuseUnstarted(.budget)
+        queue.report()
     }
 
     // MARK: Messages
 
-    private func receive(_ message: LaneMessage) {
+    func receive(_ message: LaneMessage) {
         switch message {
-        case .frontier(let update): commitPath.receive(update, on: self)
-        case .input(let input): return start(input)
+        case .frontier(let update): helpers.commitPath.receive(update)
+        case .input(let input): return helpers.inputs.start(input)
         case .ticket(let ticket, let notBefore):
-            frontier.enqueue(ticket, notBefore: notBefore)
+            queue.frontier.enqueue(ticket, notBefore: notBefore)
         case .robotsKnown(let outcome, let home, let freshMs, let ageMs):
-            robots.apply(outcome, of: home, freshMs: freshMs, ageMs: ageMs, on: self)
-        case .served(let host): frontier.served(host)
-        case .orders(let orders): steering.apply(orders, &frontier)
-        case .blockLists(let lists): steering.apply(lists, &frontier)
-        case .patternsChanged: steering.applyPatterns(&frontier)
+            helpers.robots.apply(outcome, of: home, freshMs: freshMs, ageMs: ageMs)
+        case .served(let host): queue.frontier.served(host)
+        case .orders(let orders): steering.apply(orders, &queue.frontier)
+        case .blockLists(let lists): steering.apply(lists, &queue.frontier)
+        case .patternsChanged: steering.applyPatterns(&queue.frontier)
         case .pageBudgetUsed: return filterUnstarted()
-        case .moduleSuspended: return supervisor.setAsideSuspended(on: self)
+        case .moduleSuspended: return helpers.errorLimits.setAsideSuspended()
         }
         pump()
-    }
-
-    /// Sends a message to a lane, or handles it at once if that is this one.
-    ///
-    /// It never waits, so two lanes cannot deadlock. The mailbox is bounded because each worker sends the
-    /// links of one page and then fetches again.
-    func send(_ message: LaneMessage, to peer: CrawlLane) {
-        if peer === self { receive(message) } else { peer.post(message) }
     }
 
     /// Queues a message, which counts as active until it is handled. From any thread.
@@ -544,8 +432,56 @@ import MocraFastPath
         lane.post { self.assumeIsolated(body) }
     }
 
-    /// The lane that owns the URL's host.
-    func owner(of url: WebURL) -> CrawlLane {
-        peers[RunContext.lane(of: url, count: peers.count)]
+    // MARK: Calls from outside
+
+    /// Calls the lane's helpers, on the lane.
+    func run<Value: Sendable, Failure>(_ body: @Sendable (LaneHelpers) async throws(Failure) -> Value)
+        async throws(Failure) -> Value
+    {
+        try await body(helpers)
+    }
+
+    /// As `run`, for a caller that is on the lane's thread already.
+    nonisolated func use<Value: Sendable>(_ body: @Sendable (LaneParts) -> Value) -> Value {
+        assumeIsolated { body($0.helpers.parts) }
+    }
+
+    /// `run` cannot return a `Response`, which is not copyable.
+    func fetchInSession(_ page: PendingRequest) async throws(FetchError) -> Response {
+        try await helpers.sessions.fetch(page)
+    }
+
+    /// Sends a subrequest for one of this lane's hosts.
+    func serve(_ subrequest: Subrequest) async throws(FetchError) -> OwnedAnswer {
+        // The task may have inherited the number of a worker, whose module deadline is not its own.
+        let result: Result<OwnedAnswer, FetchError> = await LaneWorker.$number.withValue(-1) {
+            do throws(FetchError) {
+                return .success(try await self.helpers.subrequests.serve(subrequest))
+            } catch {
+                return .failure(error)
+            }
+        }
+        return try result.get()
+    }
+
+    /// Sends a request for another shard. Nil if this lane stops first.
+    ///
+    /// It gets a worker beyond the limit, because all the others may be waiting for that shard.
+    func fetchForOtherShard(_ request: ShardCalls.Fetch) async -> ShardCalls.Reply? {
+        guard !control.isStopping else { return nil }
+        context.coordinator.began()
+        return await withCheckedContinuation { continuation in
+            load.workers.add { number in
+                Task {
+                    let reply = await LaneWorker.$number.withValue(number) {
+                        await request.send(self.helpers.sessions, self.helpers.robots)
+                    }
+                    continuation.resume(returning: reply)
+                    self.load.workers.remove(number)
+                    self.context.coordinator.ended()
+                    self.pump()
+                }
+            }
+        }
     }
 }

@@ -1,7 +1,9 @@
 import MocraFastPath
 
 /// A lane's part of the run's progress: counters, metrics, warnings and notices.
-struct LaneStatistics {
+///
+/// Isolation: the lane that owns it.
+final class LaneStatistics {
     /// The minimum time between scans of all hosts. A progress line is updated five times a second, and a
     /// lane may have millions of hosts.
     private static let hostSurveyIntervalMs = 5_000
@@ -17,49 +19,57 @@ struct LaneStatistics {
     /// As `RunProgress.trouble`.
     var trouble: String?
 
+    /// A store counts a page's response with its commit.
+    private let countsResponses: Bool
     private var notices: [RunNotice] = []
     private var noticesOmitted = 0
     private var hostSurvey = (longestMs: 0, blocked: 0, validUntil: LoopInstant(nanoseconds: 0))
 
-    init(_ context: RunContext) { meter = LaneMeter(context) }
+    init(_ context: RunContext) {
+        meter = LaneMeter(context)
+        countsResponses = context.durable == nil
+    }
 
     // MARK: Counters
 
     /// Counts a URL or a step input that ended with a failure.
-    mutating func count(_ kind: ErrorKind) { counters.errors[kind, default: 0] += 1 }
+    func count(_ kind: ErrorKind) { counters.errors[kind, default: 0] += 1 }
 
-    mutating func count(_ output: NodeOutput) { counters.skips.merge(output.skips) { $0 + $1 } }
+    func count(_ output: NodeOutput) { counters.skips.merge(output.skips) { $0 + $1 } }
 
-    mutating func count(_ gaps: PageGaps) { counters.warnings.add(contentsOf: gaps.warnings) }
+    func count(_ gaps: PageGaps) { counters.warnings.add(contentsOf: gaps.warnings) }
 
-    mutating func count(_ errors: [StepError]) {
+    func count(_ errors: [StepError]) {
         for error in errors {
             count(.generate)
             note(url: error.url.href, kind: ErrorKind.generate.rawValue, error.message)
         }
     }
 
-    mutating func count(_ routed: RoutedInputs) {
+    func count(_ routed: RoutedInputs) {
         count(routed.errors)
         if routed.overLoopLimit > 0 { counters.skips[.laps, default: 0] += routed.overLoopLimit }
     }
 
     /// Counts a failure of a step's own code, whether or not it is retried.
-    mutating func countModuleError(_ kind: ErrorKind, _ module: CompiledModule, node: Int) {
+    func countModuleError(_ kind: ErrorKind, _ module: CompiledModule, node: Int) {
         meter.count(.moduleError(NodePlace(module: module.name, node: module.nodes[node].key.name), kind))
     }
 
-    mutating func warn(_ warning: CrawlWarning) { counters.warnings.add(warning) }
+    /// Counts a page's final response.
+    func countResponse(_ record: FetchRecord) { if countsResponses { counters.count(record) } }
+
+    func warn(_ warning: CrawlWarning) { counters.warnings.add(warning) }
 
     /// Resets the counters, and returns them for a commit.
-    mutating func takeCounters() -> RunCounters {
+    func takeCounters() -> RunCounters {
         defer { counters = RunCounters() }
         return counters
     }
 
     // MARK: Notices
 
-    mutating func note(url: String, kind: String, _ message: String) {
+    func note(url: String, kind: String, _ message: String) {
         guard notices.count < RunNotice.countMax else {
             noticesOmitted += 1
             return
@@ -67,13 +77,18 @@ struct LaneStatistics {
         notices.append(RunNotice(url: url, kind: kind, message: message))
     }
 
+    /// Adds a failure to the run's notices.
+    func alert(_ url: WebURL, _ kind: ErrorKind?, _ message: String) {
+        note(url: url.href, kind: kind?.rawValue ?? "status", message)
+    }
+
     /// A seed URL was filtered before its fetch.
-    mutating func note(seed url: WebURL, skipped reason: SkipReason) {
+    func note(seed url: WebURL, skipped reason: SkipReason) {
         note(url: url.href, kind: reason.rawValue, reason.explanation)
     }
 
     /// A seed URL, or the target of its redirect, was not admitted to the frontier.
-    mutating func note(seed candidate: FrontierCandidate<PendingRequest>, filtered reason: SkipReason) {
+    func note(seed candidate: FrontierCandidate<PendingRequest>, filtered reason: SkipReason) {
         guard reason == .scope, let from = candidate.payload.redirectChain.last else {
             return note(seed: candidate.url, skipped: reason)
         }
@@ -86,7 +101,7 @@ struct LaneStatistics {
     // MARK: Reports
 
     /// Complexity: O(hosts).
-    mutating func progress(_ frontier: LaneFrontier, _ context: RunContext) -> RunProgress {
+    func progress(_ frontier: LaneFrontier, _ context: RunContext) -> RunProgress {
         var progress = RunProgress()
         progress.counters = counters
         progress.ledger = frontier.ledger
@@ -105,7 +120,7 @@ struct LaneStatistics {
         return progress
     }
 
-    private mutating func surveyHosts(_ frontier: LaneFrontier) {
+    private func surveyHosts(_ frontier: LaneFrontier) {
         let now = LoopInstant.now()
         guard now >= hostSurvey.validUntil else { return }
         hostSurvey = (0, 0, now.advanced(byMs: Self.hostSurveyIntervalMs))

@@ -89,7 +89,7 @@ final class FailureConfirmer {
     /// nil if the failure is final. The run then warns unless it was confirmed.
     func lastChanceMs(
         after failure: ProvisionalFailure, _ url: WebURL, retries: Int, freeAttemptsUsed: Int,
-        _ statistics: inout LaneStatistics
+        _ statistics: LaneStatistics
     ) -> Int? {
         let verdict = record.machine.withLock {
             failure.verdict(&$0, retries: retries, freeAttemptsUsed: freeAttemptsUsed, at: .now())

@@ -29,6 +29,10 @@ final class Reachability {
 
     let confirmer: FailureConfirmer
     private let context: RunContext
+    private let lane: any DownloadLane
+    private let pipeline: Pipeline
+    private let queue: LaneQueue
+    private let control: LaneControl
     /// Nil for a downloader that has no network of ours.
     private let loop: RingLoop?
     private var reports: Int = 0
@@ -42,10 +46,13 @@ final class Reachability {
     /// When the lane last got a response during an outage.
     private var respondedAt: LoopInstant = LoopInstant(nanoseconds: 0)
 
-    init(_ context: RunContext, _ lane: any DownloadLane) {
-        self.context = context
-        let loop = (lane as? any NetworkLane)?.ringLoop
-        self.loop = loop
+    init(_ parts: LaneParts) {
+        context = parts.context
+        lane = parts.lane
+        pipeline = parts.pipeline
+        queue = parts.queue
+        control = parts.control
+        loop = parts.load.loop
         confirmer = FailureConfirmer(context.network.confirmation, loop: loop)
     }
 
@@ -67,40 +74,40 @@ final class Reachability {
 
     /// Looks a new host up, and sizes the lane's lookups to the resolver's window.
     @inline(never)
-    func lookUp(_ url: WebURL, host: Int, on lane: isolated CrawlLane) async {
+    func lookUp(_ url: WebURL, host: Int) async {
         // With a proxy pool, the lookup is left to the proxy or to the fetch.
-        let module = lane.frontier.firstPayload(ofHost: host)?.moduleIndex
+        let module = queue.frontier.firstPayload(ofHost: host)?.moduleIndex
         guard context.network.router.proxies(of: module) == nil else {
-            return lane.frontier.found(host, at: nil)
+            return queue.frontier.found(host, at: nil)
         }
-        guard let loop else { return lane.frontier.found(host, at: await lane.lane.address(of: url)) }
+        guard let loop else { return queue.frontier.found(host, at: await lane.address(of: url)) }
         defer {
-            lane.frontier.lookups.runningMax = max(4, loop.resolverWindow / context.limits.laneCount)
+            queue.frontier.lookups.runningMax = max(4, loop.resolverWindow / context.limits.laneCount)
         }
         let startedAt = LoopInstant.now()
         do throws(FetchError) {
-            lane.frontier.found(host, at: try await loop.address(of: url))
+            queue.frontier.found(host, at: try await loop.address(of: url))
             if !paused.isEmpty { trials += 1 }
         } catch {
             if error.kind == .dns, error.source == .process {
                 // The resolver was overloaded.
-                return lane.frontier.postponeLookup(host, until: Self.retryTime())
+                return queue.frontier.postponeLookup(host, until: Self.retryTime())
             }
-            let place = lane.frontier.hosts[host].address.place
+            let place = queue.frontier.hosts[host].address.place
             guard let failure = suspect(error, url, at: place?.address, module: module),
-                await isOutage(failure, startedAt: startedAt, loop, on: lane)
+                await isOutage(failure, startedAt: startedAt, loop)
             else {
                 // The host's fetch will meet the same error, and report it.
-                return lane.frontier.found(host, at: nil)
+                return queue.frontier.found(host, at: nil)
             }
-            lane.frontier.postponeLookup(host, until: Self.retryTime())
+            queue.frontier.postponeLookup(host, until: Self.retryTime())
         }
     }
 
     /// Throws in place of a fetch if the breaker of the host's address is open.
     @inline(never)
-    func checkAddress(of url: WebURL, host: Int, _ frontier: inout LaneFrontier) throws(FetchError) {
-        guard let place = frontier.hosts[host].address.place, place.refuses(url) else { return }
+    func checkAddress(of url: WebURL, host: Int) throws(FetchError) {
+        guard let place = queue.frontier.hosts[host].address.place, place.refuses(url) else { return }
         throw FetchError(
             kind: .timeoutConnect, code: "ADDRESS_DOWN",
             message: "no host at \(place.address) has accepted a connection on port \(url.effectivePort) for"
@@ -111,10 +118,10 @@ final class Reachability {
     @inline(never)
     func responded(
         _ download: borrowing Download, _ url: WebURL, host: Int, module: Int?, startedAt: LoopInstant,
-        at now: LoopInstant, _ frontier: inout LaneFrontier
+        at now: LoopInstant
     ) {
         guard loop != nil, download.origin == .network else { return }
-        frontier.hosts[host].address.place?.responded(url)
+        queue.frontier.hosts[host].address.place?.responded(url)
         confirmer.responded(
             url, isNewConnection: download.timing.connectUs > 0, startedAt: startedAt, at: now)
         if !paused.isEmpty {
@@ -136,15 +143,15 @@ final class Reachability {
     @inline(never)
     func examine(
         _ error: FetchError, _ url: WebURL, for page: PendingRequest?, host: Int, module: Int?,
-        startedAt: LoopInstant, on lane: isolated CrawlLane
+        startedAt: LoopInstant
     ) async -> Finding {
-        let place = lane.frontier.hosts[host].address.place
+        let place = queue.frontier.hosts[host].address.place
         guard let loop else { return .site }
         let failure = suspect(error, url, at: place?.address, module: module)
         let failedAt = LoopInstant.now()
-        if let failure, await isOutage(failure, startedAt: startedAt, loop, on: lane) { return .outage }
+        if let failure, await isOutage(failure, startedAt: startedAt, loop) { return .outage }
         if error.cause == .refused, let page, url.origin == page.request.url.origin,
-            lane.pipeline.giveUp.contains(where: { $0.fallsBackToHTTP(page) }),
+            pipeline.giveUp.contains(where: { $0.fallsBackToHTTP(page) }),
             path(to: url, at: place?.address, module: module).part == .network,
             await PathCheck.acceptsOnlyHTTP(url, at: place?.address, on: loop)
         {
@@ -160,13 +167,13 @@ final class Reachability {
 
     /// Waits until it is known whether the path of a failure is down. Also true if the lane stops first.
     private func isOutage(
-        _ failure: OutageWatch.Failure, startedAt: LoopInstant, _ loop: RingLoop, on lane: isolated CrawlLane
+        _ failure: OutageWatch.Failure, startedAt: LoopInstant, _ loop: RingLoop
     ) async -> Bool {
         let failedAt = LoopInstant.now()
         // The verdict needs another fetch, which is unlikely to be faster than this one was.
         var waitMs = min(max(startedAt.milliseconds(to: failedAt), Self.pollMs.first), Self.pollMs.last)
-        while !lane.isClosing {
-            lane.preconditionIsolated()
+        while !control.isClosing {
+            control.preconditionIsolated()
             switch await context.network.outages.isOurs(
                 failure, startedAt: startedAt, failedAt: failedAt, on: loop)
             {
@@ -185,20 +192,20 @@ final class Reachability {
 
     /// Keeps the lane paused until an outage is over or the lane stops.
     @inline(never)
-    func waitForRecovery(on lane: isolated CrawlLane) async {
+    func waitForRecovery() async {
         guard let loop, let failure = unattended.popLast() else { return }
         let limitMs = context.network.outageMaxMs
         var trialAt = LoopInstant.now().advanced(byMs: Self.trialMs)
-        while !lane.isStopping, let outage = context.network.outages.outage(of: failure.path) {
-            lane.preconditionIsolated()
+        while !control.isStopping, let outage = context.network.outages.outage(of: failure.path) {
+            control.preconditionIsolated()
             if let limitMs, min(outage.durationMs, respondedAt.milliseconds(to: .now())) >= limitMs {
-                lane.stopRun(.outage(outage))
+                control.stopRun(.outage(outage))
                 break
             }
             if LoopInstant.now() >= trialAt {
                 trials = max(trials, 1)
                 trialAt = LoopInstant.now().advanced(byMs: Self.trialMs)
-                lane.pump()
+                control.pump()
             }
             await context.network.outages.recheck(failure, on: loop)
             // Only a closing lane cancels the sleep, and it is stopping then.
@@ -206,7 +213,7 @@ final class Reachability {
         }
         paused.remove(failure.path)
         trials = 0
-        lane.pump()
+        control.pump()
     }
 
     // MARK: Paths

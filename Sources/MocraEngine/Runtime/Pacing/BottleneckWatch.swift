@@ -13,14 +13,26 @@ final class BottleneckWatch {
     var alarm: LaneAlarm
     private(set) var samples: BottleneckHistory = BottleneckHistory()
 
+    private let context: RunContext
+    private let queue: LaneQueue
+    private let statistics: LaneStatistics
+    private let load: LaneLoad
+    private let control: LaneControl
+    private let reachability: Reachability
     private let loop: RingLoop?
     private var processUs: Int = 0
     private var sampledAt: LoopInstant = LoopInstant(nanoseconds: 0)
     private var busyUs: Int = 0
 
-    init(_ lane: any DownloadLane) {
-        alarm = LaneAlarm(lane)
-        loop = (lane as? any NetworkLane)?.ringLoop
+    init(_ parts: LaneParts, _ reachability: Reachability) {
+        alarm = LaneAlarm(parts.lane)
+        context = parts.context
+        queue = parts.queue
+        statistics = parts.statistics
+        load = parts.load
+        control = parts.control
+        self.reachability = reachability
+        loop = parts.load.loop
     }
 
     /// Call it when the lane begins a job, or waits for a host.
@@ -29,13 +41,13 @@ final class BottleneckWatch {
     }
 
     /// - Parameter hosts: What the lane's hosts have waited for since the last call.
-    func sample(hosts: Bottleneck?, on lane: isolated CrawlLane) {
+    func sample(hosts: Bottleneck?, _ facts: AdmissionMachine.Facts) {
         alarm.fired()
-        let urls = lane.frontier.ledger.queued + lane.frontier.ledger.leased
+        let urls = queue.frontier.ledger.queued + queue.frontier.ledger.leased
         // A lane without URLs can have a robots.txt that another lane's host has redirected to.
-        let hasWork = !lane.isStopping && (urls > 0 || lane.frontier.robotsQueue.first != nil)
-        samples.record(hasWork ? reason(hosts: hosts, on: lane) : nil)
-        lane.frontier.workingSet.sample(isLimitedByCPU: samples.current == .cpu || samples.current == .store)
+        let hasWork = !control.isStopping && (urls > 0 || queue.frontier.robotsQueue.first != nil)
+        samples.record(hasWork ? reason(hosts: hosts, facts) : nil)
+        queue.frontier.workingSet.sample(isLimitedByCPU: samples.current == .cpu || samples.current == .store)
         if hasWork { beginInterval() }
     }
 
@@ -46,8 +58,8 @@ final class BottleneckWatch {
         alarm.set(at: sampledAt.advanced(byMs: Self.intervalMs))
     }
 
-    private func reason(hosts: Bottleneck?, on lane: isolated CrawlLane) -> Bottleneck? {
-        switch lane.reachability.outage?.part {
+    private func reason(hosts: Bottleneck?, _ facts: AdmissionMachine.Facts) -> Bottleneck? {
+        switch reachability.outage?.part {
         case .resolver?: return .resolver
         case .network?: return .link
         case .proxy?: return .proxy
@@ -55,15 +67,17 @@ final class BottleneckWatch {
         }
         let now = LoopInstant.now()
         var sample = AdmissionMachine.Sample(
-            inFlight: lane.statistics.inFlight, queued: lane.frontier.ledger.queued, pathLimit: windowLimit,
+            inFlight: statistics.inFlight, queued: queue.frontier.ledger.queued, pathLimit: windowLimit,
             isLoopBusy: isBusy(us: (loop?.busyUs ?? 0) - busyUs),
-            isProcessBusy: isBusy(us: (clock() - processUs) / lane.context.limits.laneCount),
-            isHeldByStore: lane.frontier.workingSet.isHeldByStore)
+            isProcessBusy: isBusy(us: (clock() - processUs) / context.limits.laneCount),
+            isHeldByStore: queue.frontier.workingSet.isHeldByStore)
         if sample.pathLimit == nil, !sample.isLoopBusy {
-            if lane.frontier.lookups.isBackedUp, loop?.hasWindowQueue != true { sample.pathLimit = .resolver }
-            if lane.context.network.router.proxies(of: nil)?.isExhausted == true { sample.pathLimit = .proxy }
+            if queue.frontier.lookups.isBackedUp, loop?.hasWindowQueue != true {
+                sample.pathLimit = .resolver
+            }
+            if context.network.router.proxies(of: nil)?.isExhausted == true { sample.pathLimit = .proxy }
         }
-        return lane.admission.limit(lane.facts, sample, hosts: hosts, at: now)
+        return load.admission.limit(facts, sample, hosts: hosts, at: now)
     }
 
     private var windowLimit: Bottleneck? {

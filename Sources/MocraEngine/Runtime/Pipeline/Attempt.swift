@@ -55,7 +55,7 @@ final class Attempt: @unchecked Sendable {
 
     /// Whether the step's `handleFailure` was called.
     var hasStepSeenFailure: Bool = false
-    /// Set by `CrawlLane.settle`. A worker whose module has missed its deadline finds it set.
+    /// Set by `LeaseSettler.settle`. A worker whose module has missed its deadline finds it set.
     var isSettled: Bool = false
     /// As `PageCommit.hold`.
     var hold: RunHold?

@@ -1,85 +1,90 @@
 import MocraFastPath
 
 /// Finds the verdict for a page whose fetch or step has failed.
-struct FailureHandler: Sendable {
-    let context: RunContext
+final class FailureHandler {
+    private let context: RunContext
+    private let pipeline: Pipeline
+    private let leases: LeasedPages
+    private let statistics: LaneStatistics
+    private let control: LaneControl
+    private let retries: LaneRetries
+    private let reachability: Reachability
+    private let steps: StepRunner
+    private let settler: LeaseSettler
 
-    private var steps: StepRunner { StepRunner(context: context) }
+    init(_ parts: LaneParts, _ reachability: Reachability, _ steps: StepRunner, _ settler: LeaseSettler) {
+        context = parts.context
+        pipeline = parts.pipeline
+        leases = parts.leases
+        statistics = parts.statistics
+        control = parts.control
+        retries = parts.retries
+        self.reachability = reachability
+        self.steps = steps
+        self.settler = settler
+    }
 
     // MARK: Fetches
 
     /// Applies the failure stages and the retry policy to a failed fetch.
     @inline(never)
     func fetchFailed(
-        _ attempt: Attempt, _ failure: FetchFailure, _ provisional: ProvisionalFailure?,
-        on lane: isolated CrawlLane
+        _ attempt: Attempt, _ failure: FetchFailure, _ provisional: ProvisionalFailure?
     ) async -> Verdict {
         // The run is being aborted, and the page stays queued as if it had not begun.
         if failure.kind == .cancelled { return .putBack() }
-        if failure.concernsSite, let verdict = await lane.pipeline.failed(failure, attempt) { return verdict }
-        let (progress, random) = (lane.attempts(attempt.id), lane.random.next())
-        let decision = lane.classifier.failed(failure, progress, random: random, at: .now())
+        if failure.concernsSite, let verdict = await pipeline.failed(failure, attempt) { return verdict }
+        let (progress, random) = (leases.attempts(attempt.id), retries.random.next())
+        let decision = retries.classifier.failed(failure, progress, random: random, at: .now())
         if case .fail = decision.step, let provisional,
-            let afterMs = lane.reachability.confirmer.lastChanceMs(
+            let afterMs = reachability.confirmer.lastChanceMs(
                 after: provisional, attempt.sent?.url ?? attempt.url, retries: progress.retries,
-                freeAttemptsUsed: progress.localRetries, &lane.statistics)
+                freeAttemptsUsed: progress.localRetries, statistics)
         {
             return .retry(afterMs: afterMs, cause: .machine)
         }
-        if decision.isAlert { lane.alert(attempt.url, failure.kind, failure.message) }
+        if decision.isAlert { statistics.alert(attempt.url, failure.kind, failure.message) }
         switch decision.step {
         case .retry(let afterMs, let blocksHost):
             return .retry(afterMs: afterMs, cause: .target, blocksHost: blocksHost)
         case .retryLocally(let afterMs): return .retry(afterMs: afterMs, cause: .machine)
         case .fail(_, let isDeadLetter):
-            return await end(attempt, failure, isDeadLetter: isDeadLetter, on: lane)
-        case .skip, .parse, .status, .redirect: return await passToStep(attempt, failure, on: lane)
+            return await end(attempt, failure, isDeadLetter: isDeadLetter)
+        case .skip, .parse, .status, .redirect: return await passToStep(attempt, failure)
         }
     }
 
     /// Ends a page without a fetch, because its host or its robots.txt failed.
     @inline(never)
-    func hostFailed(_ attempt: Attempt, _ failure: FetchFailure, wasTried: Bool, on lane: isolated CrawlLane)
+    func hostFailed(_ attempt: Attempt, _ failure: FetchFailure, wasTried: Bool)
         async -> Verdict
     {
         attempt.record = FetchRecord(failure, fetchMs: 0, at: .now())
         if failure.concernsSite, !attempt.page.request.has(.unfetched),
-            let verdict = await lane.pipeline.failed(failure, attempt)
+            let verdict = await pipeline.failed(failure, attempt)
         {
             return verdict
         }
-        return await giveUp(attempt, failure, wasTried: wasTried, on: lane)
-    }
-
-    /// Reports a host whose failure budget is used up, and ends the robots.txt fetches that waited for it.
-    func abandoned(_ host: AbandonedHost, at now: LoopInstant, on lane: isolated CrawlLane) {
-        for ticket in host.tickets { lane.robots.giveUp(ticket, reason: host.failure.message, on: lane) }
-        let retryAt = host.retryAt.map {
-            WallClockInstant(
-                milliseconds: WallClockInstant.now().milliseconds + Int64(now.milliseconds(to: $0)))
-        }
-        // A robots.txt has its own warning.
-        guard host.tickets.isEmpty || retryAt != nil else { return }
-        lane.statistics.warn(.hostAbandoned(host.name, retryAt: retryAt))
+        return await giveUp(attempt, failure, wasTried: wasTried)
     }
 
     /// Ends a page that gets no further attempt. If nothing was tried for it, it becomes a dead letter, so
     /// that it can be requeued.
     @inline(never)
-    func giveUp(_ attempt: Attempt, _ failure: FetchFailure, wasTried: Bool, on lane: isolated CrawlLane)
+    func giveUp(_ attempt: Attempt, _ failure: FetchFailure, wasTried: Bool)
         async -> Verdict
     {
         attempt.record = FetchRecord(failure, fetchMs: 0, at: .now())
         let isLost = failure.kind != .blocked && !wasTried
-        let isDeadLetter = isLost || lane.classifier.isDeadLetter(failure, lane.attempts(attempt.id))
-        return await end(attempt, failure, isDeadLetter: isDeadLetter, on: lane)
+        let isDeadLetter = isLost || retries.classifier.isDeadLetter(failure, leases.attempts(attempt.id))
+        return await end(attempt, failure, isDeadLetter: isDeadLetter)
     }
 
     /// Runs the `giveUp` phase, and then ends the page as failed unless a stage has another way.
     private func end(
-        _ attempt: Attempt, _ failure: FetchFailure, isDeadLetter: Bool, on lane: isolated CrawlLane
+        _ attempt: Attempt, _ failure: FetchFailure, isDeadLetter: Bool
     ) async -> Verdict {
-        for stage in lane.pipeline.giveUp {
+        for stage in pipeline.giveUp {
             switch stage.giveUp(attempt, after: failure) {
             case nil: break
             case .replace(let next):
@@ -87,36 +92,36 @@ struct FailureHandler: Sendable {
                 return .commit
             case .refuse(let refusal):
                 attempt.record = FetchRecord(refusal, fetchMs: 0, at: .now())
-                return await steps.handle(refusal, attempt, on: lane)
+                return await steps.handle(refusal, attempt)
             }
         }
         // A step that has chosen the proxy may choose another.
         if failure.kind == .proxy, let sent = attempt.sent, sent.proxy != .asConfigured,
             context.modules[attempt.module].external?.handlesFailure(of: attempt.page.request) == true
         {
-            return await passToStep(attempt, failure, on: lane)
+            return await passToStep(attempt, failure)
         }
-        if isDeadLetter || lane.isRefetchForInputs(attempt.id), lane.keepsDeadLetter(attempt.id) {
+        if isDeadLetter || leases.isRefetchForInputs(attempt.id), leases.keepsDeadLetter(attempt.id) {
             return .deadLetter(failure.kind, failure.message)
         }
-        return await passToStep(attempt, failure, on: lane)
+        return await passToStep(attempt, failure)
     }
 
     /// Ends a page that has no response, with whatever its step makes of the failure.
-    private func passToStep(_ attempt: Attempt, _ failure: FetchFailure, on lane: isolated CrawlLane) async
+    private func passToStep(_ attempt: Attempt, _ failure: FetchFailure) async
         -> Verdict
     {
         if failure.kind == .blocked, attempt.rules?.reach.carriesWork != true { return .filter(.blocked) }
-        lane.countFailure(attempt, failure.kind, failure.message, isNoted: attempt.page.isStart)
-        return await steps.handle(failure, attempt, on: lane)
+        settler.countFailure(attempt, failure.kind, failure.message, isNoted: attempt.page.isStart)
+        return await steps.handle(failure, attempt)
     }
 
     // MARK: Modules
 
     /// A step threw. The page is fetched once more, and then dead-lettered.
     @inline(never)
-    func moduleFailed(_ attempt: Attempt, _ error: any Error, on lane: isolated CrawlLane) async -> Verdict {
-        lane.statistics.countModuleError(
+    func moduleFailed(_ attempt: Attempt, _ error: any Error) async -> Verdict {
+        statistics.countModuleError(
             .parse, context.modules[attempt.module], node: attempt.page.nodeIndex)
         let failure = FetchFailure(kind: .parse, message: "\(error)", isRetryable: false)
         if error is CallbackFailure {
@@ -125,30 +130,30 @@ struct FailureHandler: Sendable {
                 context.errorWatch.succeeded(module: attempt.module)
             }
         }
-        let decision = applyRetryPolicy(attempt, failure, on: lane)
+        let decision = applyRetryPolicy(attempt, failure)
         if decision.alert, decision.step != .end(.deadLetter) {
-            lane.alert(attempt.url, .parse, failure.message)
+            statistics.alert(attempt.url, .parse, failure.message)
         }
         switch decision.step {
         case .retry(let afterMs, _): return .retry(afterMs: afterMs, cause: .module)
-        case .end(.item) where !lane.isRefetchForInputs(attempt.id):
-            return await passToStep(attempt, failure, on: lane)
+        case .end(.item) where !leases.isRefetchForInputs(attempt.id):
+            return await passToStep(attempt, failure)
         case .end, .wait: return .deadLetter(.parse, failure.message)
         }
     }
 
     /// A step has missed its deadline.
-    func moduleHung(_ attempt: Attempt, _ message: String, on lane: isolated CrawlLane) -> Verdict {
-        if lane.isClosing { return .putBack() }
+    func moduleHung(_ attempt: Attempt, _ message: String) -> Verdict {
+        if control.isClosing { return .putBack() }
         if attempt.hasStepSeenFailure { return .deadLetter(.hang, message) }
         let decision = applyRetryPolicy(
-            attempt, FetchFailure(kind: .hang, message: message, isRetryable: false), on: lane)
+            attempt, FetchFailure(kind: .hang, message: message, isRetryable: false))
         guard case .retry(let afterMs, _) = decision.step else { return .deadLetter(.hang, message) }
-        if decision.alert { lane.alert(attempt.url, .hang, message) }
+        if decision.alert { statistics.alert(attempt.url, .hang, message) }
         return .retry(afterMs: afterMs, cause: .module)
     }
 
-    private func applyRetryPolicy(_ attempt: Attempt, _ failure: FetchFailure, on lane: isolated CrawlLane)
+    private func applyRetryPolicy(_ attempt: Attempt, _ failure: FetchFailure)
         -> ErrorPolicy.Decision
     {
         attempt.record = FetchRecord(failure, of: attempt.record)
@@ -157,8 +162,8 @@ struct FailureHandler: Sendable {
         facts.host = String(attempt.url.host)
         facts.retriesSoFar = attempt.entry.moduleRetries
         facts.requestLimit = attempt.page.request.maxRetries
-        let random = lane.random.next()
-        return lane.classifier.errors.failed(facts, random: random, at: .now())
+        let random = retries.random.next()
+        return retries.classifier.errors.failed(facts, random: random, at: .now())
     }
 }
 

@@ -11,25 +11,26 @@ struct HostControl: Sendable {
 
     /// Reads or changes the host's scheduling state.
     func update<Value: Sendable>(_ change: @Sendable (inout HostMachine) -> Value) -> Value {
-        lane.assumeIsolated { change(&$0.frontier.hosts[$0.frontier.entry(id).host]) }
+        lane.use { change(&$0.queue.frontier.hosts[$0.queue.frontier.entry(id).host]) }
     }
 
     /// Changes what a later process will know about the host.
     func store(_ change: @Sendable (inout StoredHost) -> Void) {
-        lane.assumeIsolated {
-            $0.store?.queue.hosts.update(String($0.frontier.entry(id).url.host), &$0.frontier, change)
+        lane.use {
+            $0.queue.stored?.hosts.update(
+                String($0.queue.frontier.entry(id).url.host), &$0.queue.frontier, change)
         }
     }
 
     /// The page ends without a request, so no delay follows.
-    func spare() { lane.assumeIsolated { $0.frontier.spared(id) } }
+    func spare() { lane.use { $0.queue.frontier.spared(id) } }
 
     /// Fails the host's queued URLs.
     func abandon(_ failure: FetchFailure) {
-        lane.assumeIsolated { lane in
-            let host = lane.frontier.entry(id).host
-            lane.frontier.hosts[host].politeness.abandon(failure, at: .now())
-            lane.frontier.reschedule(host)
+        lane.use { parts in
+            let host = parts.queue.frontier.entry(id).host
+            parts.queue.frontier.hosts[host].politeness.abandon(failure, at: .now())
+            parts.queue.frontier.reschedule(host)
         }
     }
 }

@@ -1,36 +1,52 @@
 import MocraFastPath
 
 /// Applies the retry policy to a response.
-struct ResponsePolicy: Sendable {
-    let context: RunContext
+final class ResponsePolicy {
+    private let context: RunContext
+    private let pipeline: Pipeline
+    private let queue: LaneQueue
+    private let leases: LeasedPages
+    private let statistics: LaneStatistics
+    private let retries: LaneRetries
+    private let settler: LeaseSettler
+
+    init(_ parts: LaneParts, _ settler: LeaseSettler) {
+        context = parts.context
+        pipeline = parts.pipeline
+        queue = parts.queue
+        leases = parts.leases
+        statistics = parts.statistics
+        retries = parts.retries
+        self.settler = settler
+    }
 
     /// Accounts for a response whose page a stage has ended before the policy saw it.
     @inline(never)
     func intercepted(
-        _ response: borrowing Response, _ verdict: Verdict, _ attempt: Attempt, on lane: isolated CrawlLane
+        _ response: borrowing Response, _ verdict: Verdict, _ attempt: Attempt
     ) {
         guard !attempt.isSettled else { return }
-        if case .commit = verdict { lane.countResponse(attempt.record) }
-        let writes = lane.pipeline.received(
+        if case .commit = verdict { statistics.countResponse(attempt.record) }
+        let writes = pipeline.received(
             response.download, for: attempt.services.request(for: attempt.page), attempt)
         attempt.writes += writes
     }
 
     /// Sets the attempt's decision: that of the retry policy, unless its inputs or its host call for another.
     @inline(never)
-    func decide(_ response: borrowing Response, _ attempt: Attempt, on lane: isolated CrawlLane) {
+    func decide(_ response: borrowing Response, _ attempt: Attempt) {
         let id = attempt.id
         let now = LoopInstant.now()
         let status = response.status
         let retryAfterMs = response.retryAfterMs
-        let (progress, random) = (lane.attempts(id), lane.random.next())
-        let verdict = lane.classifier.answered(
+        let (progress, random) = (leases.attempts(id), retries.random.next())
+        let verdict = retries.classifier.answered(
             status, redirectTarget: response.writtenRedirectTarget, retryAfterMs: retryAfterMs, progress,
             random: random, at: now)
         let answer = SiteResponse(status: status, retryAfterMs: retryAfterMs, startedAt: attempt.startedAt)
-        let wasProven = lane.frontier.hosts[attempt.entry.host].isProven
-        var step = lane.frontier.amend(verdict.step, of: id, after: answer, at: now)
-        if !wasProven, lane.frontier.hosts[attempt.entry.host].isProven,
+        let wasProven = queue.frontier.hosts[attempt.entry.host].isProven
+        var step = queue.frontier.amend(verdict.step, of: id, after: answer, at: now)
+        if !wasProven, queue.frontier.hosts[attempt.entry.host].isProven,
             context.politeness.failureBudget?.abandonsHosts == true
         {
             let row = StoredSite.row(served: attempt.url.host)
@@ -40,9 +56,9 @@ struct ResponsePolicy: Sendable {
         case .retryLocally:
             attempt.decision = step
             return
-        case .status where lane.isRefetchForInputs(id) && attempt.record.error != nil:
+        case .status where leases.isRefetchForInputs(id) && attempt.record.error != nil:
             step = .status(isDeadLetter: true)
-        case .fail(let failure, _) where lane.isRefetchForInputs(id):
+        case .fail(let failure, _) where leases.isRefetchForInputs(id):
             step = .fail(failure, isDeadLetter: true)
         default: break
         }
@@ -50,27 +66,28 @@ struct ResponsePolicy: Sendable {
             status == 403
             && context.modules[attempt.module].external?.takes(status: status, of: attempt.page.request)
                 == true
-        if !isExpected, let block = lane.blockedHosts.check(id, status: status, step, &lane.frontier, at: now)
+        if !isExpected,
+            let block = queue.blockedHosts.check(id, status: status, step, &queue.frontier, at: now)
         {
             // The host returns 403 for everything.
             attempt.gaps.add(
-                .hostBlocked(attempt.url, count: block.pageCount, isPersistent: lane.keepsDeadLetter(id)))
-            lane.hold(attempt.url, forMs: block.pauseMs, from: now, for: .backoff)
-            lane.deadLetter(block.committedPages)
+                .hostBlocked(attempt.url, count: block.pageCount, isPersistent: leases.keepsDeadLetter(id)))
+            queue.hold(attempt.url, forMs: block.pauseMs, from: now, for: .backoff)
+            settler.deadLetter(block.committedPages)
             step = .status(isDeadLetter: true)
         }
         attempt.decision = step
         guard verdict.isAlert else { return }
         if case .fail(let failure, _) = step {
-            lane.alert(attempt.url, failure.kind, failure.message)
+            statistics.alert(attempt.url, failure.kind, failure.message)
         } else {
-            lane.alert(attempt.url, attempt.record.error, Self.message(status))
+            statistics.alert(attempt.url, attempt.record.error, Self.message(status))
         }
     }
 
     /// Acts on the decision. Returns nil if the page's step gets the response.
     @inline(never)
-    func apply(to response: inout Response, _ attempt: Attempt, on lane: isolated CrawlLane) -> Verdict? {
+    func apply(to response: inout Response, _ attempt: Attempt) -> Verdict? {
         // The response of a page that is refetched after a module error was counted the first time.
         let (isFirst, status) = (attempt.entry.moduleRetries == 0, response.status)
         var verdict: Verdict?
@@ -80,30 +97,32 @@ struct ResponsePolicy: Sendable {
         case .retryLocally(let afterMs): return .retry(afterMs: afterMs, cause: .machine)
         case .skip(let reason): return .filter(reason)
         case .parse:
-            lane.statistics.trouble = nil
-            if isFirst { lane.countResponse(attempt.record) }
+            statistics.trouble = nil
+            if isFirst { statistics.countResponse(attempt.record) }
         case .redirect(let target):
             attempt.next = RedirectRules(context: context).follow(
                 attempt.page, status: status, to: target, &attempt.gaps)
         case .status(let isDeadLetter):
-            if isDeadLetter, lane.keepsDeadLetter(attempt.id), let kind = attempt.record.error {
+            if isDeadLetter, leases.keepsDeadLetter(attempt.id), let kind = attempt.record.error {
                 verdict = .deadLetter(kind, Self.message(status))
                 break
             }
-            lane.countResponse(attempt.record)
-            if attempt.page.isStart, status >= 400 { lane.alert(attempt.url, nil, Self.message(status)) }
+            statistics.countResponse(attempt.record)
+            if attempt.page.isStart, status >= 400 {
+                statistics.alert(attempt.url, nil, Self.message(status))
+            }
         case .fail(let failure, let isDeadLetter):
-            attempt.gaps.add(.tooManyRedirects(attempt.url, limit: lane.classifier.maxRedirects))
-            if isDeadLetter, lane.keepsDeadLetter(attempt.id) {
+            attempt.gaps.add(.tooManyRedirects(attempt.url, limit: retries.classifier.maxRedirects))
+            if isDeadLetter, leases.keepsDeadLetter(attempt.id) {
                 verdict = .deadLetter(failure.kind, failure.message)
                 break
             }
-            lane.countResponse(attempt.record)
-            lane.statistics.count(failure.kind)
-            if attempt.page.isStart { lane.alert(attempt.url, failure.kind, failure.message) }
+            statistics.countResponse(attempt.record)
+            statistics.count(failure.kind)
+            if attempt.page.isStart { statistics.alert(attempt.url, failure.kind, failure.message) }
             (response.failure, attempt.record) = (failure, FetchRecord(failure, of: attempt.record))
         }
-        if isFirst { lane.statistics.meter.answered(response, module: attempt.module) }
+        if isFirst { statistics.meter.answered(response, module: attempt.module) }
         return verdict
     }
 

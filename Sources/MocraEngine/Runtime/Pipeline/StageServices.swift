@@ -12,39 +12,39 @@ struct StageServices: Sendable {
 
     var laneIndex: Int { lane.index }
     var policy: CommitPolicy { lane.policy }
-    var isStopping: Bool { lane.assumeIsolated { $0.isStopping } }
-    var isClosing: Bool { lane.assumeIsolated { $0.isClosing } }
+    var isStopping: Bool { lane.use { $0.control.isStopping } }
+    var isClosing: Bool { lane.use { $0.control.isClosing } }
 
     /// Whether a page that still waits for something should stay queued instead.
-    func dismissesWaitingPages() async -> Bool { await lane.dismissesWaitingPages }
+    func dismissesWaitingPages() async -> Bool { await lane.run { $0.parts.control.dismissesWaitingPages } }
 
     func host(of id: RequestID) -> HostControl { HostControl(lane, id) }
 
-    func isInScope(_ id: RequestID) -> Bool { lane.assumeIsolated { $0.isInScope(id) } }
+    func isInScope(_ id: RequestID) -> Bool { lane.use { $0.leases.isInScope(id) } }
 
     /// The robots.txt of the URL's origin, if the frontier has it.
     func robots(of url: WebURL) -> RobotsOutcome? {
-        lane.assumeIsolated { $0.frontier.robots(of: url, at: .now()) }
+        lane.use { $0.queue.frontier.robots(of: url, at: .now()) }
     }
 
     /// Changes the run's counters, whatever becomes of the page.
-    func count(_ change: @Sendable (inout LaneStatistics) -> Void) {
-        lane.assumeIsolated { change(&$0.statistics) }
+    func count(_ change: @Sendable (LaneStatistics) -> Void) {
+        lane.use { change($0.statistics) }
     }
 
     func updateWaste(_ change: @Sendable (inout WasteMachine) -> Int) -> Int {
-        lane.assumeIsolated { change(&$0.frontier.waste) }
+        lane.use { change(&$0.queue.frontier.waste) }
     }
 
-    func save(_ cookies: CookieChanges) { lane.assumeIsolated { $0.store?.durable.save(cookies) } }
+    func save(_ cookies: CookieChanges) { lane.use { $0.store?.durable.save(cookies) } }
 
-    func stopRun() { lane.assumeIsolated { $0.stopRun() } }
+    func stopRun() { lane.use { $0.control.stopRun() } }
 
     /// Backpressure: the lane starts no job from a call with true until the matching call with false.
     func setSaturated(_ isSaturated: Bool) {
-        lane.assumeIsolated { lane in
-            lane.admission.process.saturatedStages += isSaturated ? 1 : -1
-            lane.pump()
+        lane.use { parts in
+            parts.load.admission.process.saturatedStages += isSaturated ? 1 : -1
+            parts.control.pump()
         }
     }
 
@@ -58,7 +58,7 @@ struct StageServices: Sendable {
         for attempt: Attempt, blamesPage: Bool, onExpiry: @escaping @Sendable (String) -> Verdict,
         _ body: () async throws -> Value
     ) async -> Result<Value, any Error>? {
-        let mark = blamesPage ? await lane.mark(attempt.id) : nil
+        let mark = blamesPage ? await lane.run { await $0.parts.calls.mark(attempt.id) } : nil
         begin(.stage(attempt, mark: mark, onExpiry))
         let result: Result<Value, any Error>
         do {
@@ -66,34 +66,34 @@ struct StageServices: Sendable {
         } catch {
             result = .failure(error)
         }
-        return await lane.endCall() ? result : nil
+        return await lane.run { $0.parts.calls.end() } ? result : nil
     }
 
-    private func begin(_ call: ModuleCall) { lane.assumeIsolated { $0.deadlines.begin(call) } }
+    private func begin(_ call: ModuleCall) { lane.use { $0.calls.deadlines.begin(call) } }
 
     func prepare(_ attempt: Attempt, by step: any ExternalNode) async -> (Verdict?, FetchProxy?) {
-        await AttemptPreparation.ask(step, attempt, on: lane)
+        await lane.run { await $0.preparation.ask(step, attempt) }
     }
 
     // MARK: Requests
 
     /// A page's request with its current headers and cookies.
     func request(for page: PendingRequest) -> FetchRequest {
-        lane.assumeIsolated { $0.requestBuilder.request(for: page, isPaced: false) }
+        lane.use { $0.requestBuilder.request(for: page, isPaced: false) }
     }
 
     /// Sends a request under its host's robots.txt and limits.
     func fetch(_ subrequest: Subrequest) async throws(FetchError) -> OwnedAnswer {
-        try await SubrequestClient.fetch(subrequest, from: lane)
+        try await lane.run { lane throws(FetchError) in try await lane.subrequests.fetch(subrequest) }
     }
 
     /// Sends a request at once, with its session's cookies, and follows its redirects.
     func fetchInSession(_ page: PendingRequest) async throws(FetchError) -> Response {
-        try await SessionClient(context: lane.context).fetch(page, on: lane)
+        try await lane.fetchInSession(page)
     }
 
     /// Asks the home shard of a sharded run. Nil if the lane stops first.
     func callHomeShard(_ call: ShardCalls.Call) async -> ShardCalls.Reply? {
-        await lane.shards.callHome(call, on: lane)
+        await lane.run { await $0.shards.callHome(call) }
     }
 }

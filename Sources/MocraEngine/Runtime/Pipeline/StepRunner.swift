@@ -1,20 +1,33 @@
 import MocraFastPath
 
 /// Calls a page's step under the module's deadline, and marks the page in case that crashes the process.
-struct StepRunner: Sendable {
-    let context: RunContext
+final class StepRunner {
+    private let context: RunContext
+    private let pipeline: Pipeline
+    private let leases: LeasedPages
+    private let statistics: LaneStatistics
+    private let control: LaneControl
+    private let calls: ModuleCalls
 
-    /// Passes a response to the step's `parse` or `handleStatus`.
+    init(_ parts: LaneParts) {
+        context = parts.context
+        pipeline = parts.pipeline
+        leases = parts.leases
+        statistics = parts.statistics
+        control = parts.control
+        calls = parts.calls
+    }
+
+    /// Passes a response to the step's `parse` or `handleStatus`. Throws the step's error if the module is
+    /// to blame for it.
     @inline(never)
-    func parse(_ response: consuming Response, _ attempt: Attempt, on lane: isolated CrawlLane) async
-        -> Verdict
-    {
-        let call = stepCall(attempt, on: lane)
+    func parse(_ response: consuming Response, _ attempt: Attempt) async throws -> Verdict {
+        let call = stepCall(attempt)
         let turn = response.bodyBytes < ParserPool.bodyBytesMin ? nil : ParserTurn()
-        let mark = await lane.mark(attempt.id)
-        lane.deadlines.begin(.page(attempt, mark: mark, turn: turn))
-        let begunAt = lane.statistics.meter.parseStart()
-        let endSpan = context.telemetry.tracer?.begin(.parse(lane.eventPage(attempt.id)))
+        let mark = await calls.mark(attempt.id)
+        calls.deadlines.begin(.page(attempt, mark: mark, turn: turn))
+        let begunAt = statistics.meter.parseStart()
+        let endSpan = context.telemetry.tracer?.begin(.parse(leases.eventPage(attempt.id)))
         do {
             let output: NodeOutput
             if let turn {
@@ -22,42 +35,43 @@ struct StepRunner: Sendable {
             } else {
                 output = try await call.run(response)
             }
-            lane.statistics.meter.parsed(module: call.module, node: call.node, since: begunAt)
+            statistics.meter.parsed(module: call.module, node: call.node, since: begunAt)
             endSpan?(false)
-            guard lane.endCall(), !lane.isAborted else { return .putBack() }
+            guard calls.end(), !control.isAborted else { return .putBack() }
             if call.parses { context.errorWatch.succeeded(module: call.module) }
             return commit(output, attempt)
         } catch {
             endSpan?(true)
-            if let verdict = excuse(error, on: lane) { return verdict }
-            return await lane.failures.moduleFailed(attempt, error, on: lane)
+            guard let verdict = excuse(error) else { throw error }
+            return verdict
         }
     }
 
     /// Passes a page's final failure to the step's `handleFailure`.
-    func handle(_ failure: FetchFailure, _ attempt: Attempt, on lane: isolated CrawlLane) async -> Verdict {
+    func handle(_ failure: FetchFailure, _ attempt: Attempt) async -> Verdict {
         // An external step gets back what it has made of the attempt.
         let page = context.modules[attempt.module].external == nil ? attempt.entry.payload : attempt.page
         let record = attempt.record
-        let mark = await lane.mark(attempt.id)
+        let mark = await calls.mark(attempt.id)
         (attempt.hasStepSeenFailure, attempt.next) = (true, nil)
-        lane.deadlines.begin(.page(attempt, mark: mark, turn: nil))
+        calls.deadlines.begin(.page(attempt, mark: mark, turn: nil))
         do {
             let output = try await context.modules[page.moduleIndex].nodes[page.nodeIndex].handleFailure(
-                failure, page.request, lane.parseContext(attempt.id, at: record.at, fetchMs: record.fetchMs))
-            guard lane.endCall(), !lane.isAborted else { return .putBack() }
+                failure, page.request, leases.parseContext(attempt.id, at: record.at, fetchMs: record.fetchMs)
+            )
+            guard calls.end(), !control.isAborted else { return .putBack() }
             return commit(output, attempt)
         } catch {
-            return excuse(error, on: lane) ?? .deadLetter(.parse, "\(error)")
+            return excuse(error) ?? .deadLetter(.parse, "\(error)")
         }
     }
 
     @inline(never)
-    private func stepCall(_ attempt: Attempt, on lane: isolated CrawlLane) -> StepCall {
+    private func stepCall(_ attempt: Attempt) -> StepCall {
         StepCall(
             module: attempt.module, node: attempt.page.nodeIndex, parses: attempt.decision == .parse,
-            lane.parseContext(attempt.id, at: attempt.record.at, fetchMs: attempt.record.fetchMs),
-            context.modules, lane.pipeline.output)
+            leases.parseContext(attempt.id, at: attempt.record.at, fetchMs: attempt.record.fetchMs),
+            context.modules, pipeline.output)
     }
 
     @inline(never)
@@ -73,9 +87,9 @@ struct StepRunner: Sendable {
 
     /// Ends a call that threw. Returns nil if the module is to blame.
     @inline(never)
-    private func excuse(_ error: any Error, on lane: isolated CrawlLane) -> Verdict? {
+    private func excuse(_ error: any Error) -> Verdict? {
         // The error may be the module's reaction to its cancellation.
-        guard lane.endCall(), !lane.isClosing else { return .putBack() }
+        guard calls.end(), !control.isClosing else { return .putBack() }
         if error is CancellationError, context.coordinator.isRoomClosed { return .putBack() }
         return (error as? OutputFailure)?.verdict
     }

@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// How an attempt at a page ends. Only `CrawlLane.settle` applies one.
+/// How an attempt at a page ends. Only `LeaseSettler.settle` applies one.
 ///
 /// A step that must hear how each request ends, as that of a list, gets a filtered or dead-lettered page as a
 /// failure instead.

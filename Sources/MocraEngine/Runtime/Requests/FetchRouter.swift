@@ -56,28 +56,30 @@ final class FetchRouter: Sendable {
     ///
     /// - Parameters:
     ///   - page: May name a downloader, or a session, which keeps its proxy.
+    ///   - services: Send the requests of a registered downloader.
     ///   - check: Called right before the request is sent, and may throw to prevent that.
     func fetch(
-        _ request: FetchRequest, for page: Request?, of module: Int?, on crawlLane: CrawlLane,
-        saver: BodySaver? = nil,
+        _ request: FetchRequest, for page: Request?, of module: Int?, on lane: any DownloadLane,
+        services: @autoclosure () -> StageServices, saver: BodySaver? = nil,
         requested: (@Sendable () -> Void)?, check: () throws(FetchError) -> Void
     ) async throws(FetchError) -> Download {
         try check()
         guard let name = page?.downloader, let module else {
             return try await send(
-                request, for: page, of: module, on: crawlLane.lane, saver: saver, requested: requested,
+                request, for: page, of: module, on: lane, saver: saver, requested: requested,
                 check: check)
         }
         return try await fetch(
-            request, for: page, of: module, by: name, on: crawlLane, requested: requested, check: check)
+            request, for: page, of: module, by: name, on: lane, services: services(), requested: requested,
+            check: check)
     }
 
     @inline(never)
     private func fetch(
-        _ request: FetchRequest, for page: Request?, of module: Int, by name: String, on crawlLane: CrawlLane,
-        requested: (@Sendable () -> Void)?, check: () throws(FetchError) -> Void
+        _ request: FetchRequest, for page: Request?, of module: Int, by name: String,
+        on lane: any DownloadLane,
+        services: StageServices, requested: (@Sendable () -> Void)?, check: () throws(FetchError) -> Void
     ) async throws(FetchError) -> Download {
-        let lane = crawlLane.lane
         let answer: FunctionDownloader.Answer
         switch downloaders[name] {
         case nil:
@@ -93,8 +95,7 @@ final class FetchRouter: Sendable {
                 try check()
             }
             let client = DownloaderClient { request throws(FetchError) in
-                try await SubrequestClient.fetch(
-                    Subrequest(request, for: page, of: module, .downloader), from: crawlLane)
+                try await services.fetch(Subrequest(request, for: page, of: module, .downloader))
             }
             answer = { request throws(FetchError) in try await downloader.download(request, using: client) }
         }

@@ -5,30 +5,44 @@ import MocraFastPath
 /// Isolation: the lane that owns it.
 final class LaneFetcher {
     private let context: RunContext
+    private let index: Int
+    private let lane: any DownloadLane
+    private let queue: LaneQueue
+    private let control: LaneControl
+    private let calls: ModuleCalls
+    private let slots: HostSlots
     /// The number of fetches that wait for other runs, by IP address.
     private var awaitedAddresses: [InternetAddress: Int] = [:]
 
-    init(_ context: RunContext) { self.context = context }
+    init(_ parts: LaneParts, _ slots: HostSlots) {
+        context = parts.context
+        index = parts.index
+        lane = parts.lane
+        queue = parts.queue
+        control = parts.control
+        calls = parts.calls
+        self.slots = slots
+    }
 
     /// Fetches a page. If the cached response originally set a cookie that the session needs, fetches the
     /// page again without the cache, which does not store cookies.
     func fetchPage(
         _ request: FetchRequest, for pending: PendingRequest, saver: BodySaver?,
-        requested: (@Sendable () -> Void)?, on lane: isolated CrawlLane
+        requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
         // A downloader's own requests would otherwise wait for the slot that their page holds.
         let lendsSlot = pending.request.downloader != nil
-        if lendsSlot { lane.subrequests.use(-1, of: pending.request.url.host) }
-        defer { if lendsSlot { lane.subrequests.use(1, of: pending.request.url.host) } }
+        if lendsSlot { slots.use(-1, of: pending.request.url.host) }
+        defer { if lendsSlot { slots.use(1, of: pending.request.url.host) } }
         let module = pending.moduleIndex
         let download = try await fetch(
-            request, for: pending.request, of: module, saver: saver, requested: requested, on: lane)
+            request, for: pending.request, of: module, saver: saver, requested: requested)
         guard download.origin == .cache, download.header(CacheRules.cookieMark) != nil,
             context.sessions.cookies?.applies(to: request.url, module: module) == true
         else { return download }
         var page = pending.request
         page.responseCache = .never
-        return try await fetch(request, for: page, of: module, saver: saver, requested: requested, on: lane)
+        return try await fetch(request, for: page, of: module, saver: saver, requested: requested)
     }
 
     /// Fetches once no other run of the process keeps the host busy.
@@ -39,19 +53,20 @@ final class LaneFetcher {
     ///   - seat: The handle that takes turns at the host. Nil for the run's own handle.
     func fetch(
         _ request: FetchRequest, for page: Request? = nil, of module: Int?, seat: SharedHostsHandle? = nil,
-        saver: BodySaver? = nil, requested: (@Sendable () -> Void)?, on lane: isolated CrawlLane
+        saver: BodySaver? = nil, requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
         let seat = seat ?? context.politeness.sharedHosts
         guard seat != nil || context.fence != nil || !context.network.slots.isEmpty else {
             return try await context.network.router.fetch(
-                request, for: page, of: module, on: lane, saver: saver, requested: requested
+                request, for: page, of: module, on: lane, services: control.services, saver: saver,
+                requested: requested
             ) { () throws(FetchError) in }
         }
         do throws(FetchError) {
             return try await waitAndFetch(
-                request, for: page, of: module, seat: seat, saver: saver, requested: requested, on: lane)
+                request, for: page, of: module, seat: seat, saver: saver, requested: requested)
         } catch {
-            try checkLease(on: lane)
+            try checkLease()
             throw error
         }
     }
@@ -59,7 +74,7 @@ final class LaneFetcher {
     @inline(never)
     private func waitAndFetch(
         _ request: FetchRequest, for page: Request?, of module: Int?, seat: SharedHostsHandle?,
-        saver: BodySaver?, requested: (@Sendable () -> Void)?, on lane: isolated CrawlLane
+        saver: BodySaver?, requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
         var request = request
         // The lease can also expire while the fetch resolves its host or connects.
@@ -68,137 +83,138 @@ final class LaneFetcher {
         }
         let host = String(request.url.host)
         // The wait must not count towards the time of a module's login.
-        let call = lane.deadlines.end()
+        let call = calls.deadlines.end()
         var answer = SharedHosts.Answer.begins
         if let seat {
             answer = await seat.hosts.begin(
-                host, for: seat.run, delayMs: delayMs(of: request.url, &lane.frontier),
+                host, for: seat.run, delayMs: delayMs(of: request.url),
                 waitMsMax: page == nil && module != nil ? SharedHosts.loginMsMax : SharedHosts.blockMsMax)
         }
-        var slots: FetchSlots?
+        var poolSlots: FetchSlots?
         var permit: AddressLimiter.Permit?
         if answer == .begins {
             // The address comes last, because its delay counts from the permit.
-            if page?.downloader == nil { slots = await poolSlot(on: lane) }
-            permit = await addressPermit(for: request.url, isPage: page != nil, on: lane)
+            if page?.downloader == nil { poolSlots = await poolSlot() }
+            permit = await addressPermit(for: request.url, isPage: page != nil)
         }
         defer {
             permit?.release()
-            slots?.release()
+            poolSlots?.release()
         }
-        if let call { lane.deadlines.begin(call) }
+        if let call { calls.deadlines.begin(call) }
         switch answer {
         case .begins: break
         case .cancelled: throw .cancellation
-        case .blocked(let until): throw postpone(request.url, until: until, &lane.frontier)
+        case .blocked(let until): throw postpone(request.url, until: until)
         }
         let url = request.url
-        defer { seat?.hosts.ended(host, delayMs: owedMs(after: url, &lane.frontier)) }
+        defer { seat?.hosts.ended(host, delayMs: owedMs(after: url)) }
         return try await context.network.router.fetch(
-            request, for: page, of: module, on: lane, saver: saver, requested: requested
+            request, for: page, of: module, on: lane, services: control.services, saver: saver,
+            requested: requested
         ) { () throws(FetchError) in
-            try checkAfterWaiting(url, host: host, isPage: page != nil, on: lane)
+            try checkAfterWaiting(url, host: host, isPage: page != nil)
         }
     }
 
     /// Throws if the run stopped, the host was blocked or the lease expired while the fetch waited.
     @inline(never)
-    private func checkAfterWaiting(_ url: WebURL, host: String, isPage: Bool, on lane: isolated CrawlLane)
+    private func checkAfterWaiting(_ url: WebURL, host: String, isPage: Bool)
         throws(FetchError)
     {
-        if isPage, lane.dismissesWaitingPages { throw .cancellation }
+        if isPage, control.dismissesWaitingPages { throw .cancellation }
         if let until = context.politeness.sharedHosts?.hosts.blockedUntil(host) {
-            throw backOff(from: url, until: until, &lane.frontier)
+            throw backOff(from: url, until: until)
         }
         // An operator's block does not apply to robots.txt and logins: other hosts wait for them.
-        let index = lane.frontier.hostIndex(of: url)
+        let index = queue.frontier.hostIndex(of: url)
         let isHeld =
-            lane.frontier.hosts[index].isDropped || lane.frontier.hosts[index].politeness.isHeld(at: .now())
+            queue.frontier.hosts[index].isDropped || queue.frontier.hosts[index].politeness.isHeld(at: .now())
         guard !isPage || !isHeld else {
             throw FetchError(
                 kind: .internal, code: "HOST_HELD", message: "an operator blocked the host", isRetryable: true
             )
         }
-        try checkLease(on: lane)
+        try checkLease()
     }
 
     /// Waits for the run's share of a borrowed loop's connections, before the fetch's timeouts start. A
     /// cancelled task gets no slot, and its fetch fails.
-    private func poolSlot(on lane: isolated CrawlLane) async -> FetchSlots? {
+    private func poolSlot() async -> FetchSlots? {
         guard !context.network.slots.isEmpty else { return nil }
-        let slots = context.network.slots[lane.index]
+        let slots = context.network.slots[index]
         return await slots.acquire() ? slots : nil
     }
 
     /// Ends the waits of pages for their IP address, which leaves them queued. Call it when the lane stops.
-    func dismissWaitingPages(on lane: isolated CrawlLane) {
-        guard lane.dismissesWaitingPages else { return }
+    func dismissWaitingPages() {
+        guard control.dismissesWaitingPages else { return }
         for address in awaitedAddresses.keys {
-            context.politeness.addressLimiter?.dismissWaiters(of: ObjectIdentifier(lane), at: address)
+            context.politeness.addressLimiter?.dismissWaiters(of: ObjectIdentifier(self), at: address)
         }
     }
 
     /// Blocks the host.
     @inline(never)
-    private func backOff(from url: WebURL, until: LoopInstant, _ frontier: inout LaneFrontier) -> FetchError {
-        frontier.block(hostOf: url, until: until, for: .backoff)
+    private func backOff(from url: WebURL, until: LoopInstant) -> FetchError {
+        queue.frontier.block(hostOf: url, until: until, for: .backoff)
         return .hostBlocked
     }
 
     /// As `backOff`, except that the wait for an operator's delay counts from now, and ends with that delay.
     @inline(never)
-    private func postpone(_ url: WebURL, until: LoopInstant, _ frontier: inout LaneFrontier) -> FetchError {
-        guard until > .now(), owedMs(after: url, &frontier) < delayMs(of: url, &frontier),
+    private func postpone(_ url: WebURL, until: LoopInstant) -> FetchError {
+        guard until > .now(), owedMs(after: url) < delayMs(of: url),
             context.politeness.sharedHosts?.hosts.blockedUntil(String(url.host)) == nil
-        else { return backOff(from: url, until: until, &frontier) }
-        frontier.noteNavigation(to: url, at: .now())
+        else { return backOff(from: url, until: until) }
+        queue.frontier.noteNavigation(to: url, at: .now())
         return .hostBlocked
     }
 
     /// Waits for other runs at the host's IP address. A cancelled task gets no permit, and its fetch fails.
     @inline(never)
-    private func addressPermit(for url: WebURL, isPage: Bool, on lane: isolated CrawlLane) async
+    private func addressPermit(for url: WebURL, isPage: Bool) async
         -> AddressLimiter.Permit?
     {
-        let index = lane.frontier.hostIndex(of: url)
-        guard let address = lane.frontier.hosts[index].address.value,
-            let limiter = context.politeness.addressLimiter, !(isPage && lane.dismissesWaitingPages)
+        let index = queue.frontier.hostIndex(of: url)
+        guard let address = queue.frontier.hosts[index].address.value,
+            let limiter = context.politeness.addressLimiter, !(isPage && control.dismissesWaitingPages)
         else { return nil }
         awaitedAddresses[address, default: 0] += 1
         defer { awaitedAddresses[address] = awaitedAddresses[address].flatMap { $0 > 1 ? $0 - 1 : nil } }
         return await limiter.acquire(
-            address, context.politeness.addressLimits, owner: isPage ? ObjectIdentifier(lane) : nil)
+            address, context.politeness.addressLimits, owner: isPage ? ObjectIdentifier(self) : nil)
     }
 
     /// The host's politeness delay. It looks the host up each time, because a login's host can be evicted
     /// while the login waits.
     @inline(never)
-    private func delayMs(of url: WebURL, _ frontier: inout LaneFrontier) -> Int {
-        let index = frontier.hostIndex(of: url)
+    private func delayMs(of url: WebURL) -> Int {
+        let index = queue.frontier.hostIndex(of: url)
         // A delay that came with a moved crawl must not slow other runs down.
         if let sharedMs = context.politeness.sharedDelayMs,
             context.plan.movedOverrides?.setsDelay(of: url.host) == true
         {
-            let crawlDelayMs = frontier.hosts[index].politeness.crawlDelayMs
+            let crawlDelayMs = queue.frontier.hosts[index].politeness.crawlDelayMs
             return max(sharedMs, crawlDelayMs)
         }
-        return frontier.hosts[index].politeness.distanceMs(withDelay: context.politeness.sharedDelayMs)
+        return queue.frontier.hosts[index].politeness.distanceMs(withDelay: context.politeness.sharedDelayMs)
     }
 
     /// What other runs must wait after a fetch. Each adds an operator's delay itself, while it is set.
     @inline(never)
-    private func owedMs(after url: WebURL, _ frontier: inout LaneFrontier) -> Int {
-        let delayMs = delayMs(of: url, &frontier)
-        let host = frontier.hosts[frontier.hostIndex(of: url)].politeness
+    private func owedMs(after url: WebURL) -> Int {
+        let delayMs = delayMs(of: url)
+        let host = queue.frontier.hosts[queue.frontier.hostIndex(of: url)].politeness
         guard host.askedMs > max(host.delayMs, host.crawlDelayMs) else { return delayMs }
         return min(delayMs, max(context.politeness.sharedDelayMs ?? host.delayMs, host.crawlDelayMs))
     }
 
     /// Fails the fetch as a cancellation, which costs no retry, if the node's lease has expired.
-    private func checkLease(on lane: isolated CrawlLane) throws(FetchError) {
+    private func checkLease() throws(FetchError) {
         guard let fence = context.fence, !fence.permitsSending() else { return }
         // The lane would otherwise lease the same page again without yielding.
-        lane.stopRun()
+        control.stopRun()
         throw FetchError(
             kind: .cancelled, code: "CANCELLED", message: "the node's cluster lease has expired",
             isRetryable: false)

@@ -2,7 +2,7 @@ import MocraFastPath
 
 /// Fetches a finished page once more, outside the frontier, with retries. Its module's limits and its host's
 /// robots.txt, delay and blocks apply.
-struct RefetchClient: Sendable {
+final class RefetchClient {
     enum Outcome: Equatable {
         case fetched
         /// The host has responded, or was not asked. The text is the reason.
@@ -12,32 +12,48 @@ struct RefetchClient: Sendable {
         case interrupted
     }
 
+    struct Job: Sendable {
+        let page: PendingRequest
+        /// Accepted besides a success.
+        let earlierStatus: Int
+        let recorder: Subrequest.Recorder
+        /// Runs on the lane before each attempt. A result fails the attempt, and says why.
+        let prepare: @Sendable (StageServices) async -> String?
+    }
+
     /// The pauses between the attempts at one page.
     private static let retryPausesMs: [Int] = [1_000, 5_000, 25_000]
     /// The longest Retry-After or backoff of a host that an attempt waits for.
     private static let blockMsMax: Int = 600_000
 
-    let context: RunContext
-    let page: PendingRequest
-    /// Accepted besides a success.
-    let earlierStatus: Int
-    let recorder: Subrequest.Recorder
-    /// Runs on the lane before each attempt. A result fails the attempt, and says why.
-    let prepare: @Sendable (StageServices) async -> String?
+    private let context: RunContext
+    private let requestBuilder: FetchRequestBuilder
+    private let queue: LaneQueue
+    private let control: LaneControl
+    private let reachability: Reachability
 
-    func fetch(on lane: isolated CrawlLane) async -> Outcome {
+    init(_ parts: LaneParts, _ reachability: Reachability) {
+        context = parts.context
+        requestBuilder = parts.requestBuilder
+        queue = parts.queue
+        control = parts.control
+        self.reachability = reachability
+    }
+
+    func fetch(_ job: Job) async -> Outcome {
+        let page: PendingRequest = job.page
         var pausesMs = Self.retryPausesMs[...]
-        while await enterModuleLimits(page.moduleIndex, on: lane) {
-            let outcome = await send(on: lane)
+        while await enterModuleLimits(page.moduleIndex) {
+            let outcome = await send(job)
             context.modules[page.moduleIndex].places?.leave()
             guard case .failed = outcome else { return outcome }
-            if lane.isStopping { break }
+            if control.isStopping { break }
             // An outage of our own network costs no attempt.
-            guard let pauseMs = lane.reachability.outage == nil ? pausesMs.popFirst() : 1_000 else {
+            guard let pauseMs = reachability.outage == nil ? pausesMs.popFirst() : 1_000 else {
                 return outcome
             }
-            let host = lane.frontier.hostIndex(of: page.request.url)
-            let blockMs = LoopInstant.now().milliseconds(to: lane.frontier.hosts[host].politeness.blockEnd)
+            let host = queue.frontier.hostIndex(of: page.request.url)
+            let blockMs = LoopInstant.now().milliseconds(to: queue.frontier.hosts[host].politeness.blockEnd)
             let waitMs = blockMs <= Self.blockMsMax ? max(pauseMs, blockMs) : pauseMs
             // A cancelled task has a lane that is stopping, which ends the loop.
             try? await Task.sleep(for: .milliseconds(waitMs))
@@ -46,9 +62,9 @@ struct RefetchClient: Sendable {
     }
 
     /// Waits for the module's rate limit and concurrency limit. False if the lane stops meanwhile.
-    private func enterModuleLimits(_ module: Int, on lane: isolated CrawlLane) async -> Bool {
+    private func enterModuleLimits(_ module: Int) async -> Bool {
         var hasTurn = false
-        while !hasTurn, !lane.isStopping {
+        while !hasTurn, !control.isStopping {
             let now = LoopInstant.now()
             var until = now
             switch context.modules[module].pace?.turn(at: now) {
@@ -61,25 +77,26 @@ struct RefetchClient: Sendable {
             // A cancelled task has a lane that is stopping.
             if until > now { try? await Task.sleep(for: .nanoseconds(until.nanoseconds - now.nanoseconds)) }
         }
-        guard !lane.isStopping else { return false }
+        guard !control.isStopping else { return false }
         return await context.modules[module].places?.take() ?? true
     }
 
-    private func send(on lane: isolated CrawlLane) async -> Outcome {
-        if let problem = await prepare(StageServices(lane)) { return .failed(problem) }
+    private func send(_ job: Job) async -> Outcome {
+        let page: PendingRequest = job.page
+        if let problem = await job.prepare(control.services) { return .failed(problem) }
         // A recrawl makes no request conditional that has no place in the frontier.
         var subrequest = Subrequest(
-            lane.requestBuilder.request(for: page, isPaced: true), for: page.request, of: page.moduleIndex,
+            requestBuilder.request(for: page, isPaced: true), for: page.request, of: page.moduleIndex,
             .navigation)
         subrequest.obeysRobots = context.politeness.obeysRobots(page)
-        subrequest.recorder = recorder
+        subrequest.recorder = job.recorder
         do throws(FetchError) {
-            let answer = try await SubrequestClient.fetch(subrequest, from: lane)
+            let answer = try await control.services.fetch(subrequest)
             // Behind proxies all hosts would seem to be at one address.
             if context.network.router.proxies(of: page.moduleIndex) == nil {
-                lane.frontier.found(lane.frontier.hostIndex(of: page.request.url), at: answer.remoteAddress)
+                queue.frontier.found(queue.frontier.hostIndex(of: page.request.url), at: answer.remoteAddress)
             }
-            if answer.status == earlierStatus || 200..<300 ~= answer.status { return .fetched }
+            if answer.status == job.earlierStatus || 200..<300 ~= answer.status { return .fetched }
             let reason = "it now has status \(answer.status)"
             return ErrorKind(status: answer.status)?.isTransient == true ? .failed(reason) : .refused(reason)
         } catch {

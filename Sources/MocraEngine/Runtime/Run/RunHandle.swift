@@ -32,7 +32,7 @@ struct RunHandle: Sendable {
     func hosts(_ query: HostQuery) async -> [HostSnapshot] {
         await context.laneWatch.unlessStuck {
             var all: [HostSnapshot] = []
-            for lane in lanes { all += await lane.hosts(query) }
+            for lane in lanes { all += await lane.run { $0.inspector.hosts(query) } }
             return query.rank.first(query.limit, of: all)
         } ?? []
     }
@@ -52,7 +52,9 @@ struct RunHandle: Sendable {
         }
         guard let node = node ?? 0, let hold = RunHold(fromOutside: context.coordinator) else { return nil }
         defer { hold.release() }
-        return try await lanes[0].add(request.urls, module: module, node: node, refetches: request.isAgain)
+        return try await lanes[0].run { lane throws(StoreError) in
+            try await lane.additions.add(request.urls, module: module, node: node, refetches: request.isAgain)
+        }
     }
 
     func requeue(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange? {

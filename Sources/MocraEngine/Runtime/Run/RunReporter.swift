@@ -10,7 +10,7 @@ struct RunReporter: Sendable {
 
     func progress() async -> RunProgress {
         var progress = RunProgress()
-        for lane in lanes { progress.add(await lane.report()) }
+        for lane in lanes { progress.add(await lane.run { $0.inspector.report() }) }
         if let durable = context.durable {
             progress.add(await durable.counts())
             progress.earlierPages = durable.frontier.pagesAtOpening

@@ -80,6 +80,7 @@ struct RunStateOpener {
     let laneCount: Int
     /// Which of a shared store's threads the first lane uses.
     let firstThread: Int
+    let recovery: any RecoveryStage
 
     private var lifeCycle: any RunLifeCycle { options.lifeCycle }
     private var configuration: EngineConfiguration { plan.configuration }
@@ -254,10 +255,11 @@ struct RunStateOpener {
                 waits: !opening.isNew || laneCount > 1 || options.runtime == nil || options.hasCode)
             if !opening.isNew { try await recover(frontier, writer) }
             if opening.isNew, let ranks = options.domainRanks { try await writer.commit { ranks.put(&$0) } }
-            try await LostNodes(frontier)?.bury(writer)
+            try await LostNodes(frontier, recovery)?.bury(writer)
             let (board, restedMs, counted) = try await board(opening, writer, frontier)
             let watchesCrashes = lifeCycle.isReplicated && options.hasCode
-            let crashWatch = watchesCrashes ? try await CrashWatch(writer, frontier, except: counted) : nil
+            let crashWatch =
+                watchesCrashes ? try await CrashWatch(writer, frontier, recovery, except: counted) : nil
             let sessions = try await SessionCookies.restored(
                 modules, isDefault: configuration.download.enableSession, from: store, writer)
             let seedScope = opening.hasLegacyDefaults ? nil : SeedScope(modules)
@@ -338,7 +340,7 @@ struct RunStateOpener {
             owner = .init()
         }
         let remains = file.remains(of: owner)
-        try await opening.countDeaths(remains, writer, frontier)
+        try await opening.countDeaths(remains, writer, frontier, recovery)
         let goneMs = remains.idleSince.map { WallClockInstant.now().milliseconds - $0.milliseconds } ?? 0
         // Another node may have had the shard since this one did.
         let restedMs = lifeCycle.idleSince?.milliseconds(to: .now()) ?? Int(max(0, goneMs))

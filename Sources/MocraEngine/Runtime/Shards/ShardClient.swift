@@ -1,15 +1,25 @@
 import MocraFastPath
 
-/// Makes a lane's calls to other shards, and sends the requests that they ask of it.
-struct ShardClient: Sendable {
+/// Makes a lane's calls to other shards.
+///
+/// Isolation: the lane that owns it.
+final class ShardClient {
     private static let decisionTimeoutMs = 5_000
 
-    let context: RunContext
+    private let context: RunContext
+    private let control: LaneControl
+    private let calls: ModuleCalls
+
+    init(_ parts: LaneParts) {
+        context = parts.context
+        control = parts.control
+        calls = parts.calls
+    }
 
     /// Asks the run's home shard for a decision. Nil if this lane stops first.
-    func callHome(_ request: ShardCalls.Call, on lane: isolated CrawlLane) async -> ShardCalls.Reply? {
+    func callHome(_ request: ShardCalls.Call) async -> ShardCalls.Reply? {
         guard let home = context.shard.calls?.shards.home else { return nil }
-        return await call(home, request, timeoutMs: Self.decisionTimeoutMs, on: lane)
+        return await call(home, request, timeoutMs: Self.decisionTimeoutMs)
     }
 
     /// The shard that must send a request, unless it is this one.
@@ -22,61 +32,24 @@ struct ShardClient: Sendable {
     /// Lets another shard send a request. The wait does not count towards the time of a module's login.
     ///
     /// - Parameter timeoutMs: That of the request itself.
-    func fetch(_ request: ShardCalls.Call, in shard: Int, timeoutMs: Int, on lane: isolated CrawlLane)
+    func fetch(_ request: ShardCalls.Call, in shard: Int, timeoutMs: Int)
         async throws(FetchError) -> Download
     {
-        let moduleCall = lane.deadlines.end()
-        defer { if let moduleCall { lane.deadlines.begin(moduleCall) } }
-        guard let reply = await call(shard, request, timeoutMs: SharedHosts.loginMsMax + timeoutMs, on: lane)
+        let moduleCall = calls.deadlines.end()
+        defer { if let moduleCall { calls.deadlines.begin(moduleCall) } }
+        guard let reply = await call(shard, request, timeoutMs: SharedHosts.loginMsMax + timeoutMs)
         else {
             throw .cancellation
         }
         return try reply.download()
     }
 
-    /// Sends a request for another shard. Nil if this lane stops first.
-    ///
-    /// It gets a worker beyond the limit, because all the others may be waiting for that shard's login.
-    func fetchForOtherShard(_ request: ShardCalls.Fetch, on lane: isolated CrawlLane) async -> ShardCalls
-        .Reply?
-    {
-        guard !lane.isStopping else { return nil }
-        context.coordinator.began()
-        return await withCheckedContinuation { continuation in
-            lane.workers.add { number in
-                Task {
-                    let reply = await LaneWorker.$number.withValue(number) {
-                        await self.reply(to: request, on: lane)
-                    }
-                    continuation.resume(returning: reply)
-                    lane.workers.remove(number)
-                    self.context.coordinator.ended()
-                    lane.pump()
-                }
-            }
-        }
-    }
-
-    private func reply(to request: ShardCalls.Fetch, on lane: isolated CrawlLane) async -> ShardCalls.Reply? {
-        do throws(FetchError) {
-            switch request {
-            case .login(let pending):
-                let response = try await SessionClient(context: context).send(pending, on: lane)
-                return ShardCalls.Reply(response.download)
-            case .robots(let url):
-                return ShardCalls.Reply(try await lane.robots.fetchForOtherShard(url, on: lane))
-            }
-        } catch {
-            return error.kind == .cancelled ? nil : ShardCalls.Reply(error)
-        }
-    }
-
     /// Repeats a call until the shard responds. Nil if this lane stops first.
-    private func call(_ shard: Int, _ call: ShardCalls.Call, timeoutMs: Int, on lane: isolated CrawlLane)
+    private func call(_ shard: Int, _ call: ShardCalls.Call, timeoutMs: Int)
         async -> ShardCalls.Reply?
     {
-        while !lane.isStopping, let shared = context.shard.calls {
-            lane.preconditionIsolated()
+        while !control.isStopping, let shared = context.shard.calls {
+            control.preconditionIsolated()
             if let reply = await shared.call(shard, call, timeoutMs: timeoutMs) { return reply }
             await Self.pauseBetweenCalls()
         }
@@ -86,5 +59,21 @@ struct ShardClient: Sendable {
     static func pauseBetweenCalls() async {
         // The task is cancelled only when the lane has stopped, which ends the caller's loop.
         try? await Task.sleep(for: .milliseconds(100))
+    }
+}
+
+extension ShardCalls.Fetch {
+    /// Sends the request that another shard has asked for. Nil if it is cancelled.
+    func send(_ sessions: SessionClient, _ robots: RobotsFetcher) async -> ShardCalls.Reply? {
+        do throws(FetchError) {
+            switch self {
+            case .login(let pending):
+                let response = try await sessions.send(pending)
+                return ShardCalls.Reply(response.download)
+            case .robots(let url): return ShardCalls.Reply(try await robots.fetchForOtherShard(url))
+            }
+        } catch {
+            return error.kind == .cancelled ? nil : ShardCalls.Reply(error)
+        }
     }
 }

@@ -25,7 +25,7 @@ struct ShardEndpoint: Sendable {
     }
 
     func respond(to request: [UInt8]) async -> [UInt8]? {
-        await context.shard.calls?.respond(to: request) { await lane.shards.fetchForOtherShard($0, on: lane) }
+        await context.shard.calls?.respond(to: request) { await lane.fetchForOtherShard($0) }
     }
 
     func exportRobots() -> [UInt8]? {
@@ -65,7 +65,7 @@ struct ShardEndpoint: Sendable {
                 links.contains(where: context.isInExtendedScope)
             else { continue }
             messages[index].message = .work(
-                links: await lane.reconsider(links), steps: steps, parentLog: log,
+                links: await lane.run { $0.additions.reconsider(links) }, steps: steps, parentLog: log,
                 areKeysChecked: areKeysChecked)
         }
         do throws(StoreError) {
@@ -115,20 +115,9 @@ struct ShardEndpoint: Sendable {
 extension RunContext {
     /// Whether a link that its sender refused as out of scope is in this shard's scope. A seed's redirect
     /// extends the scope only in its own shard.
-    fileprivate func isInExtendedScope(_ link: FrontierStore.Found) -> Bool {
+    func isInExtendedScope(_ link: FrontierStore.Found) -> Bool {
         link.refusal == .scope
             && urlRules.seedScope?.allows(link.candidate.url, module: link.candidate.payload.moduleIndex)
                 == true
-    }
-}
-
-extension CrawlLane {
-    fileprivate func reconsider(_ links: [FrontierStore.Found]) -> [FrontierStore.Found] {
-        let builder = CandidateBuilder(context, filtersOnlyLane: nil)
-        return links.map { link in
-            guard context.isInExtendedScope(link) else { return link }
-            let candidate = builder.candidate(link.candidate.payload, depth: link.candidate.depth)
-            return (candidate, frontier.admission.refusal(of: candidate))
-        }
     }
 }

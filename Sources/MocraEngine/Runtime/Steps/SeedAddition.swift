@@ -2,15 +2,6 @@ import MocraFastPath
 
 /// Queues a file of seeds for the first module of an active persistent run.
 struct SeedAddition {
-    /// Leaves all duplicates to the store, except those within a batch.
-    private struct BatchFilter: SeenFilter {
-        private var identities: Set<URLFingerprint> = []
-
-        mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool {
-            !identities.insert(identity).inserted
-        }
-    }
-
     let lane: CrawlLane
     let context: RunContext
 
@@ -33,32 +24,10 @@ struct SeedAddition {
             }
             let (seeds, end) = try file.read(at: offset, countMax: RequestOutlet.batch)
             guard !seeds.isEmpty else { return true }
-            guard await admit(try context.modules[0].requests(for: seeds), to: durable, on: lane) else {
-                break
-            }
+            let requests: [Request] = try context.modules[0].requests(for: seeds)
+            guard await lane.run({ await $0.additions.admit(seeds: requests, to: durable) }) else { break }
             offset = end
         }
         return false
-    }
-
-    /// Returns false if the store has failed, which ends the run.
-    private func admit(_ requests: [Request], to durable: DurableRun, on lane: isolated CrawlLane) async
-        -> Bool
-    {
-        var filter = BatchFilter()
-        let candidates = CandidateBuilder(context, filtersOnlyLane: nil)
-            .candidates(requests, from: RequestSource(module: 0, node: 0), nil, seen: &filter)
-        do throws(StoreError) {
-            let admission = try await durable.requeues.add(
-                lane.frontier.admission.withRefusals(candidates.found), known: candidates.known,
-                isAgain: false)
-            for (seed, reason) in admission.refusedStarts {
-                lane.statistics.note(seed: seed, filtered: reason)
-            }
-            return true
-        } catch {
-            context.coordinator.end(.failed(.store(error)))
-            return false
-        }
     }
 }

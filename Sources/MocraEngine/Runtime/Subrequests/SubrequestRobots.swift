@@ -8,18 +8,27 @@ final class SubrequestRobots {
     /// retry.
     private static let failureMs = 1_500
 
+    private let context: RunContext
+    private let queue: LaneQueue
+    private let control: LaneControl
     /// By origin. Nil until the first one.
     private var known: LRUCache<String, (outcome: RobotsOutcome, until: LoopInstant)>?
     private var inFlight: Set<String> = []
 
-    func outcome(for subrequest: Subrequest, on lane: isolated CrawlLane) async throws(FetchError)
+    init(_ parts: LaneParts) {
+        context = parts.context
+        queue = parts.queue
+        control = parts.control
+    }
+
+    func outcome(for subrequest: Subrequest) async throws(FetchError)
         -> RobotsOutcome
     {
         let url = subrequest.request.url
         let origin = url.origin
         while true {
-            guard !lane.isClosing else { throw .cancellation }
-            if let outcome = lane.frontier.robots(of: url, at: .now()) { return outcome }
+            guard !control.isClosing else { throw .cancellation }
+            if let outcome = queue.frontier.robots(of: url, at: .now()) { return outcome }
             if let known = known?.value(for: origin), known.until > .now() {
                 return known.outcome
             }
@@ -28,7 +37,7 @@ final class SubrequestRobots {
             guard (try? await Task.sleep(for: .milliseconds(20))) != nil else { throw .cancellation }
         }
         defer { inFlight.remove(origin) }
-        let (outcome, lifetimeMs) = try await fetch(for: subrequest, on: lane)
+        let (outcome, lifetimeMs) = try await fetch(for: subrequest)
         var bytes = 512
         if case .rules(let rules) = outcome { bytes += rules.patterns.count + 16 * rules.rules.count }
         if known == nil { known = LRUCache(bytesMax: 8 << 20) }
@@ -38,28 +47,30 @@ final class SubrequestRobots {
     }
 
     /// Follows redirects, and makes no second attempt.
-    private func fetch(for subrequest: Subrequest, on lane: isolated CrawlLane) async throws(FetchError) -> (
+    private func fetch(for subrequest: Subrequest) async throws(FetchError) -> (
         RobotsOutcome, lifetimeMs: Int
     ) {
         let machine = OriginRobotsMachine(policy: ErrorPolicy(requestMaxRetries: 0))
         var ticket = RobotsTicket(origin: subrequest.request.url.origin, isRefresh: true)
         var next = subrequest
         next.recorder = nil
+        next.obeysRobots = false
+        let messages = RobotsMessages(context: context)
         while true {
-            guard !lane.isClosing else { throw .cancellation }
-            next.request = lane.robots.fetchRequest(ticket.url, &lane.frontier)
+            guard !control.isClosing else { throw .cancellation }
+            next.request = messages.request(ticket.url, &queue.frontier)
             next.request.proxy = subrequest.request.proxy
             let download: Download
             do throws(FetchError) {
-                download = Download(try await SubrequestClient.send(next, on: lane.owner(of: ticket.url)))
+                download = Download(try await control.sendOnOwner(next))
             } catch {
                 if error.kind == .cancelled { throw error }
                 return (.failed(FetchFailure(error)), Self.failureMs)
             }
             let lifetimeMs = RobotsMemory.lifetimeMs(
-                freshMs: RobotsFetcher.freshMs(download), ttlMs: lane.context.limits.frontier.robotsTtlMs)
-            switch machine.step(ticket, lane.robots.answer(download, ticket.url), random: 0) {
-            case .readRules: return (.rules(lane.robots.readRules(download)), lifetimeMs)
+                freshMs: RobotsMessages.freshMs(download), ttlMs: context.limits.frontier.robotsTtlMs)
+            switch machine.step(ticket, messages.answer(download, ticket.url), random: 0) {
+            case .readRules: return (.rules(messages.readRules(download)), lifetimeMs)
             case .allowAll: return (.allowAll, lifetimeMs)
             case .fetch(let hop, _, _): ticket = hop
             case .disallowAll, .failed:

@@ -118,7 +118,7 @@ final class UsageFiles: Sendable {
         if Redirects.statuses.contains(status),
             let target = download.header("location").flatMap({ Redirects.target(of: $0, from: url) })
         {
-            let ticket = RobotsFetcher.withCookies(
+            let ticket = RobotsMessages.withCookies(
                 RobotsTicket(origin: url.origin), of: download)
             entry = .redirect(to: target, cookies: ticket.cookies)
         } else if (200..<300).contains(status) {
@@ -133,7 +133,7 @@ final class UsageFiles: Sendable {
                 if isInvalid, download.isTruncated { return nil }
             }
         }
-        cache.store(entry, for: key(file, url), freshMs: RobotsFetcher.freshMs(download))
+        cache.store(entry, for: key(file, url), freshMs: RobotsMessages.freshMs(download))
         return (entry, isInvalid)
     }
 

@@ -121,11 +121,10 @@ struct ArchiveRefetch: Sendable {
             isArchived.value = !writes.isEmpty
             return writes
         }
-        let outcome = await services.refetch(
-            candidate.payload, earlierStatus: page.status, recorder: recorder
-        ) {
+        let job = RefetchClient.Job(page: candidate.payload, earlierStatus: page.status, recorder: recorder) {
             await loadUsage(of: candidate.payload, $0)
         }
+        let outcome = await services.refetch(job)
         return outcome == .fetched && isArchived.value != true
             ? .refused("its publisher has reserved it") : outcome
     }

@@ -1,10 +1,29 @@
 import MocraFastPath
 
-/// The beginning and the end of an attempt.
-extension CrawlLane {
-    @inline(never)
-    func attempt(_ id: RequestID) -> Attempt {
-        Attempt(id, frontier.entry(id), stepRules(id), StageServices(self))
+/// Ends the leases of a lane's pages.
+///
+/// Isolation: the lane that owns it.
+final class LeaseSettler {
+    private let context: RunContext
+    private let store: LaneStore?
+    private let pipeline: Pipeline
+    private let queue: LaneQueue
+    private let leases: LeasedPages
+    private let statistics: LaneStatistics
+    private let control: LaneControl
+    private let errorLimits: ErrorLimits
+    /// Leased pages that have failed, and whose step must still hear of that.
+    var unreported: [(id: RequestID, failure: FetchFailure)] = []
+
+    init(_ parts: LaneParts, _ errorLimits: ErrorLimits) {
+        context = parts.context
+        store = parts.store
+        pipeline = parts.pipeline
+        queue = parts.queue
+        leases = parts.leases
+        statistics = parts.statistics
+        control = parts.control
+        self.errorLimits = errorLimits
     }
 
     /// Runs the verdict phase.
@@ -30,9 +49,9 @@ extension CrawlLane {
         let id = attempt.id
         var verdict = verdict
         attempt.isSettled = true
-        if frontier.entry(id).startedAt != nil { frontier.fetchEnded(id, sentAt: nil) }
+        if queue.frontier.entry(id).startedAt != nil { queue.frontier.fetchEnded(id, sentAt: nil) }
         if let failure = failureForStep(attempt, verdict) {
-            guard isStopping else {
+            guard control.isStopping else {
                 statistics.count(attempt.gaps)
                 return unreported.append((id, failure))
             }
@@ -40,19 +59,19 @@ extension CrawlLane {
         }
         switch verdict {
         case .commit:
-            frontier.finish(id)
+            queue.frontier.finish(id)
             released(attempt)
         case .retry(let waitMs, let cause, let blocksHost):
             let now = LoopInstant.now()
-            if blocksHost { hold(attempt.url, forMs: waitMs, from: now, for: .backoff) }
-            let afterMs = cause == .target ? frontier.retryMs(waitMs, of: id, at: now) : waitMs
+            if blocksHost { queue.hold(attempt.url, forMs: waitMs, from: now, for: .backoff) }
+            let afterMs = cause == .target ? queue.frontier.retryMs(waitMs, of: id, at: now) : waitMs
             recordRetry(attempt, afterMs: afterMs, cause)
-            frontier.retry(id, notBefore: now.advanced(byMs: afterMs), after: cause)
+            queue.frontier.retry(id, notBefore: now.advanced(byMs: afterMs), after: cause)
             guard context.errorWatch.isHeld(attempt.module) else { return }
-            frontier.leave(id)
-            setAside(attempt.entry.payload)
-        case .putBack(let instant): frontier.putBack(id, until: instant)
-        case .filter(let reason) where isRefetchForInputs(id):
+            queue.frontier.leave(id)
+            queue.setAside(attempt.entry.payload)
+        case .putBack(let instant): queue.frontier.putBack(id, until: instant)
+        case .filter(let reason) where leases.isRefetchForInputs(id):
             settle(attempt, .deadLetter(.generate, reason.explanation))
         case .filter(let reason):
             statistics.count(attempt.gaps)
@@ -62,34 +81,44 @@ extension CrawlLane {
             {
                 statistics.note(seed: attempt.url, skipped: reason)
             }
-            let isUnread = reason == .robots && lacksRobots(id)
-            store?.pages.filter(attempt, reason, lacksRobots: isUnread, &frontier, &statistics)
-            frontier.refuse(id, reason)
+            let isUnread = reason == .robots && leases.lacksRobots(id)
+            store?.pages.filter(attempt, reason, lacksRobots: isUnread, &queue.frontier, statistics)
+            queue.frontier.refuse(id, reason)
             released(attempt)
         case .deadLetter(let kind, let message):
             recordFailure(attempt, kind, message)
-            frontier.bury(id)
+            queue.frontier.bury(id)
             released(attempt)
         case .failRun(let error):
             settle(attempt, .putBack())
             context.coordinator.end(.failed(error))
-            stopRun()
+            control.stopRun()
         }
     }
 
     /// A finished, skipped or failed page has left the frontier.
     private func released(_ attempt: Attempt) {
-        store?.queue.pager.settled(attempt.page, &frontier)
-        reportQueue()
+        store?.queue.pager.settled(attempt.page, &queue.frontier)
+        queue.report()
         attempt.hold?.release()
     }
 
     /// Reports a page's final failure, and counts it towards the error limits.
     func countFailure(_ attempt: Attempt, _ kind: ErrorKind, _ message: String, isNoted: Bool) {
-        context.telemetry.events.tell(.failure(eventPage(attempt.id), kind, message: message))
+        context.telemetry.events.tell(.failure(leases.eventPage(attempt.id), kind, message: message))
         statistics.count(kind)
-        supervisor.checkErrorLimits(kind, module: attempt.module, host: attempt.url.host, on: self)
-        if isNoted { alert(attempt.url, kind, message) }
+        errorLimits.check(kind, module: attempt.module, host: attempt.url.host)
+        if isNoted { statistics.alert(attempt.url, kind, message) }
+    }
+
+    /// Dead-letters pages that were done before their host turned out to be blocked.
+    func deadLetter(_ pages: [ForbiddenPage]) {
+        guard !pages.isEmpty else { return }
+        for page in pages {
+            let module = context.modules[page.candidate.payload.moduleIndex].name
+            statistics.meter.count(.deadLetter(module: module, .http4xx))
+        }
+        store?.pages.deadLetter(pages)
     }
 
     /// The verdict as a failure, for a step that would otherwise lose a row or an item with the page.
@@ -98,8 +127,8 @@ extension CrawlLane {
             return nil
         }
         switch verdict {
-        case .filter(.robots) where lacksRobots(attempt.id):
-            let last = frontier.hosts[attempt.entry.host].trouble?.last
+        case .filter(.robots) where leases.lacksRobots(attempt.id):
+            let last = queue.frontier.hosts[attempt.entry.host].trouble?.last
             let cause = last.map { ": " + $0.message } ?? ""
             return FetchFailure(
                 kind: last?.kind ?? .http5xx, message: "robots.txt could not be read" + cause,
@@ -110,7 +139,7 @@ extension CrawlLane {
             return FetchFailure(
                 kind: ErrorKind(rawValue: reason.rawValue) ?? .scope, message: reason.explanation,
                 isRetryable: isLiftable)
-        case .deadLetter(let kind, let message) where !keepsDeadLetter(attempt.id):
+        case .deadLetter(let kind, let message) where !leases.keepsDeadLetter(attempt.id):
             return FetchFailure(kind: kind, message: message, isRetryable: false)
         default: return nil
         }
@@ -120,19 +149,19 @@ extension CrawlLane {
         let (module, error) = (context.modules[attempt.module].name, attempt.record.error)
         if cause != .machine { statistics.counters.retries += 1 }
         if let error { statistics.trouble = "\(attempt.url.host): \(error.rawValue)" }
-        store?.pages.retry(attempt, afterMs: afterMs, cause: cause, &frontier, &statistics)
+        store?.pages.retry(attempt, afterMs: afterMs, cause: cause, &queue.frontier, statistics)
         statistics.meter.count(.retry(module: module, cause == .module ? .parse : .fetch, error))
     }
 
     private func recordFailure(_ attempt: Attempt, _ kind: ErrorKind, _ message: String) {
-        let (page, isInStep) = (eventPage(attempt.id), kind == .parse || kind == .hang)
+        let (page, isInStep) = (leases.eventPage(attempt.id), kind == .parse || kind == .hang)
         attempt.record.error = kind
         attempt.record.message =
             isInStep ? "module \"\(page.module)\", step \"\(page.node)\": \(message)" : message
         statistics.count(attempt.gaps)
         countFailure(attempt, kind, attempt.record.message, isNoted: isInStep || attempt.page.isStart)
         guard let store else { return }
-        store.pages.fail(attempt, kind, &frontier, &statistics)
+        store.pages.fail(attempt, kind, &queue.frontier, statistics)
         statistics.meter.count(.deadLetter(module: page.module, kind))
     }
 }

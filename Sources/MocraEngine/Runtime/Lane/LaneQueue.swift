@@ -1,0 +1,89 @@
+import MocraFastPath
+
+/// A lane's hosts and their queued URLs, in memory and in the store.
+///
+/// Isolation: the lane that owns it.
+final class LaneQueue {
+    var frontier: LaneFrontier
+    var blockedHosts: BlockedHostWatch = BlockedHostWatch()
+    /// Nil for an in-memory run.
+    let stored: StoredQueue?
+
+    private let context: RunContext
+    /// Follows the frontier's URLs. Nil if a store has the ledger.
+    private let queuedURLs: WorkGauge?
+    private var memory: MemoryBudget.Share?
+
+    init(_ context: RunContext, lane: Int, _ policy: CommitPolicy, stored: StoredQueue?) {
+        let (limits, politeness) = (context.limits, context.politeness)
+        self.context = context
+        self.stored = stored
+        queuedURLs = stored == nil ? WorkGauge(context.coordinator) : nil
+        memory = context.queueMemory.map(MemoryBudget.Share.init)
+        frontier = FrontierMachine(
+            limits.frontier, seenElsewhere: policy.buffersFrontier, restartedAt: politeness.restartedAt,
+            places: politeness.addressPlaces, domains: politeness.domains, weights: politeness.weights,
+            lane: lane, idleBytesMax: limits.idleHostBytes)
+        frontier.hosts.rules.lists = context.plan.blockLists?.current ?? []
+        frontier.hasOneModule = context.modules.count == 1
+        frontier.sites.rateGroups = politeness.rateGroups
+        frontier.sites.failureBudget = politeness.failureBudget
+        frontier.hosts.hasStoredHosts = politeness.restartedAt != nil
+    }
+
+    /// Makes the run's outstanding work agree with the frontier. That may complete an in-memory run.
+    func report() { queuedURLs?.set(frontier.table.count) }
+
+    /// Whether the ledger balances, and agrees with what the frontier holds.
+    func isLedgerRight() -> Bool {
+        let ledger = frontier.ledger
+        return ledger.isBalanced && ledger.queued + ledger.leased == frontier.requestsHeld
+            && frontier.skips.values.reduce(0, +) == ledger.filtered
+    }
+
+    /// Moves hosts and their URLs in and out of memory.
+    func pageHosts(_ statistics: LaneStatistics) {
+        guard let stored else { return }
+        for host in stored.evict(&frontier) {
+            blockedHosts.evict(host.index)
+            statistics.hostTimings.evict(host.index, named: host.name)
+        }
+        // The other runs of a node have their URLs in memory too.
+        let own = context.limits.bufferedURLsMax
+        let shared = memory?.limit(holding: frontier.requestsHeld, of: context.limits.runtimeURLsMax)
+        stored.refill(&frontier, urlsMax: min(own, shared ?? own))
+    }
+
+    /// Leaves the lane's share of the queue memory to other runs.
+    func close() { memory?.report(0) }
+
+    /// Called after a suspended module's page has left the frontier. The page stops counting as outstanding,
+    /// but the ledger still counts it as queued.
+    func setAside(_ pending: PendingRequest) {
+        stored?.pager.setAside(pending, &frontier)
+        report()
+    }
+
+    /// Credits the domains that a page links to. Returns the new votes for hosts in scope.
+    @discardableResult
+    func countVotes(of page: Attempt, for links: [WebURL]) -> [Vote] {
+        guard let weights = context.politeness.weights else { return [] }
+        let host = page.entry.host
+        let votes = weights.count(
+            page.url, of: frontier.workingSet.domain(of: host), at: frontier.hosts[host].address.value,
+            linkingTo: links)
+        return votes.filter { context.isInScope($0.link, module: page.module, isSeed: false) }
+            .map { Vote(host: String($0.link.host), voter: $0.voter) }
+    }
+
+    /// Pauses the URL's host for all runs, and across a restart.
+    func hold(_ url: WebURL, forMs ms: Int, from now: LoopInstant, for reason: Bottleneck = .retryAfter) {
+        frontier.block(hostOf: url, until: now.advanced(byMs: ms), for: reason)
+        context.politeness.sharedHosts?.hosts.block(String(url.host), until: now.advanced(byMs: ms))
+        stored?.hosts.update(String(url.host), &frontier) { host in
+            let until = WallClockInstant.now().milliseconds + Int64(ms)
+            host.blockedUntil = max(
+                host.blockedUntil ?? .init(milliseconds: until), .init(milliseconds: until))
+        }
+    }
+}
