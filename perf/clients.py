@@ -13,7 +13,7 @@ from origin import Failure, run
 # Debian's package of each program.
 PACKAGES = {
     "nginx": "nginx", "openssl": "openssl", "taskset": "util-linux", "wrk": "wrk",
-    "h2load": "nghttp2-client", "cc": "gcc", "redis-server": "redis-server",
+    "h2load": "nghttp2-client", "cc": "gcc",
 }
 # What mocra-bench calls the drivers.
 DRIVERS = {"ring": "io_uring", "epoll": "epoll"}

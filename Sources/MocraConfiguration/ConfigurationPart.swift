@@ -13,7 +13,8 @@ package enum ConfigurationPart: String, Sendable, CaseIterable {
     /// A one-sentence description.
     var doc: String {
         switch self {
-        case .overrides: "Overrides of the default retry policy for each error kind."
+        case .overrides:
+            "Overrides of the default retry policy for each error kind. See docs/guides/dead-letters.md."
         case .accounts: "Per-account limits on runs. See docs/guides/api.md."
         case .logOutputs: "Log destinations. See docs/guides/monitoring.md."
         case .kafkaProperties: "Properties that are passed to librdkafka unchanged."

@@ -53,6 +53,8 @@ extension EngineConfiguration {
             let accepted = key.accepted.replacing("|", with: "\\|")
             lines.append("| `\(parts.last ?? "")` | \(text) | \(accepted) | \(key.doc) |")
         }
+        lines += ["", "## Lists and tables", ""]
+        lines += ConfigurationPart.allCases.map { "- `\($0.rawValue)`: \($0.doc)" }
         return lines.dropFirst().joined(separator: "\n") + "\n"
     }
 }

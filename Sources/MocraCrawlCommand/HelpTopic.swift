@@ -50,15 +50,30 @@ struct HelpTopic {
         }
     }
 
-    /// The answer to `help TOPIC` or `help crawl TOPIC`; nil for any other command line. In `help NAME`, a
-    /// command wins over a topic.
+    /// Whether the group has the option `--name`.
+    private func hasOption(_ name: String) -> Bool {
+        options.split(separator: "\n").contains { line in
+            line.hasPrefix("  -") && line.split(separator: " ").first { $0.hasPrefix("--") } == "--\(name)"
+        }
+    }
+
+    /// The answer to `help TOPIC` or `help crawl TOPIC`; nil for any other command line. An option's name
+    /// selects its group. In `help NAME`, a command wins over a topic.
     static func text(of root: any ParsableCommand.Type, words: [String]) throws(ExitError) -> String? {
-        guard words.first == "help", let word = words.last, !word.hasPrefix("-") else { return nil }
+        guard words.first == "help" else { return nil }
+        var rest = words.dropFirst().filter { !["-h", "--help", "--version"].contains($0) }
         let commands = root.configuration.subcommands.map { $0._commandName }
-        let isAlone = words.count == 2 && word != "help" && !commands.contains(word)
-        guard isAlone || words.count == 3 && words[1] == "crawl" else { return nil }
+        let isAlone = rest.first != "crawl"
+        if !isAlone { rest.removeFirst() }
+        guard let word = rest.first, !isAlone || word != "help" && !commands.contains(word) else {
+            return nil
+        }
+        guard rest.count == 1 else { throw ExitError(ExitError.wrongUse, "help takes one topic at a time") }
         let topics = all(in: root.helpMessage(for: CrawlCommand.self))
-        if let topic = topics.first(where: { $0.words.contains(word.lowercased()) }) { return topic.text }
+        let topic =
+            topics.first { $0.words.contains(word.lowercased()) }
+            ?? topics.first { $0.hasOption(String(word.trimmingPrefix("--"))) }
+        if let topic { return topic.text }
         let names = topics.map(\.name)
         let nearest = EditDistance.nearest(to: word, among: isAlone ? names + commands : names)
         let hint = nearest.map { "did you mean \($0)?" } ?? "the topics are \(names.joined(separator: ", "))"

@@ -38,7 +38,7 @@ struct FetchCommand: AsyncParsableCommand, BrieflyExplained {
     var data: String?
     @Option(
         help: ArgumentHelp(
-            "What to print: headers, body (default), links or timing. Repeatable.", valueName: "what"))
+            "Print headers, body, links or timing. Repeatable; the default is body.", valueName: "what"))
     var show: [View] = []
     @Flag(help: "Fail unless the response uses HTTP/2, which is offered to every https server.")
     var http2 = false

@@ -17,7 +17,7 @@ struct ScrapeCommand: AsyncParsableCommand, BrieflyExplained {
 
     @Argument(help: ArgumentHelp("The page or document, as a URL or a domain.", valueName: "url"))
     var url: String
-    @Option(help: ArgumentHelp("The format: markdown, text or html.", valueName: "format"))
+    @Option(help: ArgumentHelp("Print markdown, text or html.", valueName: "format"))
     var content = ContentFormat.markdown.description
     @Flag(help: "Keep navigation, footers and the like.")
     var wholePage = false

@@ -41,7 +41,7 @@ def test_each_topic_has_examples_that_parse_and_use_its_options(lab: Lab) -> Non
 
 def test_a_topic_can_be_named_in_several_ways(lab: Lab) -> None:
     text = run(lab, "help", "scope").stdout
-    for words in (["crawl", "scope"], ["limits"], ["Scope"]):
+    for words in (["crawl", "scope"], ["limits"], ["Scope"], ["scope", "-h"], ["depth"], ["--depth"]):
         assert run(lab, "help", *words).stdout == text
 
 
@@ -54,3 +54,4 @@ def test_help_still_explains_commands(lab: Lab) -> None:
 def test_an_unknown_topic_is_a_usage_error_with_a_hint(lab: Lab) -> None:
     assert "did you mean output?" in run(lab, "help", "ouput", code=2).stderr
     assert "the topics are seeds, " in run(lab, "help", "crawl", "zzzzzzzz", code=2).stderr
+    assert "one topic" in run(lab, "help", "seeds", "scope", code=2).stderr
