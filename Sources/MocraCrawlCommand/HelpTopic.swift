@@ -50,10 +50,12 @@ struct HelpTopic {
         }
     }
 
-    /// Whether the group has the option `--name`.
+    /// Whether the group has an option of this name, which may lack its dashes.
     private func hasOption(_ name: String) -> Bool {
-        options.split(separator: "\n").contains { line in
-            line.hasPrefix("  -") && line.split(separator: " ").first { $0.hasPrefix("--") } == "--\(name)"
+        let spellings: [String] = [name, "--" + name.lowercased()]
+        return options.split(separator: "\n").filter { $0.hasPrefix("  -") }.contains { line in
+            let flags = line.split { $0 == " " || $0 == "," }.prefix { $0.hasPrefix("-") }
+            return flags.contains { spellings.contains(String($0)) }
         }
     }
 
@@ -61,7 +63,7 @@ struct HelpTopic {
     /// selects its group. In `help NAME`, a command wins over a topic.
     static func text(of root: any ParsableCommand.Type, words: [String]) throws(ExitError) -> String? {
         guard words.first == "help" else { return nil }
-        var rest = words.dropFirst().filter { !["-h", "--help", "--version"].contains($0) }
+        var rest = words.dropFirst().filter { !["-h", "--help", "--help-hidden", "--version"].contains($0) }
         let commands = root.configuration.subcommands.map { $0._commandName }
         let isAlone = rest.first != "crawl"
         if !isAlone { rest.removeFirst() }
@@ -72,7 +74,7 @@ struct HelpTopic {
         let topics = all(in: root.helpMessage(for: CrawlCommand.self))
         let topic =
             topics.first { $0.words.contains(word.lowercased()) }
-            ?? topics.first { $0.hasOption(String(word.trimmingPrefix("--"))) }
+            ?? topics.first { $0.hasOption(word) }
         if let topic { return topic.text }
         let names = topics.map(\.name)
         let nearest = EditDistance.nearest(to: word, among: isAlone ? names + commands : names)

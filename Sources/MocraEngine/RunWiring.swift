@@ -102,6 +102,7 @@ struct RunWiring: Sendable {
 
     /// Starts the background work. Returns the task that feeds the sinks, if the run has an outbox.
     func connect() -> Task<EngineError?, Never>? {
+        // First, because a feature's background work may call the lanes at once.
         for lane in lanes { lane.post { $0.connect(lanes) } }
         WorkflowDriver(lanes: lanes, context: context).startRestBeforeCompletion(features)
         lists?.start(lanes, context)

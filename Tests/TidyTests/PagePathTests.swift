@@ -29,9 +29,12 @@ import Testing
         "WorkGauge", "DurableRun", "StorePartitions", "FrontierStore", "PageCommit", "Transaction",
         "LaneParts", "LaneHelpers", "LaneQueue", "LaneControl",
     ]
-    /// The lane, and the types through which its helpers and stages reach it.
-    private static let laneFiles: Set = [
-        "CrawlLane.swift", "LaneControl.swift", "LaneHelpers.swift",
+    /// The lane itself, the run that owns it, and the types through which others call it.
+    private static let laneUsers = [
+        "Runtime/Lane/CrawlLane", "Runtime/Lane/LaneControl", "Runtime/Lane/LaneHelpers", "Run.swift",
+        "RunWiring", "Runtime/Run/", "Runtime/Features/RunServices", "Runtime/Pipeline/StageServices",
+        "Runtime/Pipeline/HostControl", "Runtime/Shards/ShardEndpoint", "Runtime/Steps/SeedAddition",
+        "Runtime/External/ExternalRunServices",
     ]
     private static let listLinesMax = 5
     private static let leaseEnds = ["putBack", "finish", "bury", "refuse", "retry"].map { "frontier.\($0)(" }
@@ -55,10 +58,11 @@ import Testing
             {
                 return "a feature uses its Attempt, FeatureContext and RunServices, and not \(name)"
             }
-            let holdsLane = [
-                "isolated CrawlLane", "extension CrawlLane", "let parts: LaneParts", "LaneHelpers",
-            ]
-            if !laneFiles.contains(source.name), holdsLane.contains(where: line.contains) {
+            let names = line.identifiers.map(\.name)
+            let keepsParts = names.contains("LaneParts") && (names.contains("let") || names.contains("var"))
+            if !laneUsers.contains(where: path.hasPrefix),
+                keepsParts || names.contains("CrawlLane") || names.contains("LaneHelpers")
+            {
                 return "a helper takes the parts that it needs, and not the lane"
             }
             return nil
@@ -102,7 +106,8 @@ import Testing
             ("Runtime/Lane/CrawlLane+New.swift", "if record.isRendered {}"),
             ("Runtime/Robots/New.swift", "lane.frontier.putBack(id)"),
             ("Runtime/Robots/New.swift", "func run(on lane: isolated CrawlLane) {}"),
-            ("Runtime/Robots/New.swift", "private let parts: LaneParts"),
+            ("Runtime/Robots/New.swift", "var parts: LaneParts"),
+            ("Runtime/Robots/New.swift", "private let lane: CrawlLane"),
             ("Stages/New/New.swift", "func run(on lane: isolated CrawlLane) {}"),
             ("Stages/New/New.swift", "init(_ context: RunContext) {}"),
             ("Stages/New/New.swift", "func write(to frontier: FrontierStore) {}"),

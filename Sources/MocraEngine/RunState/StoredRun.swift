@@ -228,12 +228,10 @@ package final class StoredRun: Sendable {
         guard let writer else { throw .readOnly(path: store.path, reason: "it was opened read-only") }
         var (count, last): (Int, FrontierKey?) = (0, nil)
         while case let keys = try FailedURLs.keys(in: store, after: last), !keys.isEmpty {
-            let queued = Box<Int>()
-            try await writer.commit { [frontier] batch throws(StoreError) in
-                queued.value = try FailedURLs(frontier: frontier).requeue(keys, where: { _ in true }, &batch)
-                    .count
+            count += try await writer.result { [frontier] batch throws(StoreError) in
+                try FailedURLs(frontier: frontier).requeue(keys, where: { _ in true }, &batch).count
             }
-            (count, last) = (count + (queued.value ?? 0), keys.last)
+            last = keys.last
         }
         return count + (try await requeue(try letters.transientIDs())).done.count
     }
@@ -263,11 +261,9 @@ package final class StoredRun: Sendable {
             return try frontier.fallbackGates(of: module, resets: false, &batch)
         }
         guard let writer else { throw .readOnly(path: store.path, reason: "it was opened read-only") }
-        let used = Box<[String: Int]>()
-        try await writer.commit { [frontier] batch throws(StoreError) in
-            used.value = try frontier.fallbackGates(of: module, resets: true, &batch)
+        return try await writer.result { [frontier] batch throws(StoreError) in
+            try frontier.fallbackGates(of: module, resets: true, &batch)
         }
-        return used.value ?? [:]
     }
 
     // MARK: Approvals
@@ -288,16 +284,14 @@ package final class StoredRun: Sendable {
         _ numbers: [Suspension.ID], _ decision: Decision
     ) async throws(StoreError) -> [Suspension.ID] {
         guard let writer else { throw .readOnly(path: store.path, reason: "it was opened read-only") }
-        let found = Box<[Suspension.ID]>()
-        try await writer.commit { [frontier] batch throws(StoreError) in
+        return try await writer.result { [frontier] batch throws(StoreError) in
             var done: [Suspension.ID] = []
             for number in numbers
             where try frontier.release(.one(number, decision), isOffline: true, &batch).0.isFound {
                 done.append(number)
             }
-            found.value = done
+            return done
         }
-        return found.value ?? []
     }
 
     // MARK: Verifying

@@ -43,6 +43,7 @@ def test_a_topic_can_be_named_in_several_ways(lab: Lab) -> None:
     text = run(lab, "help", "scope").stdout
     for words in (["crawl", "scope"], ["limits"], ["Scope"], ["scope", "-h"], ["depth"], ["--depth"]):
         assert run(lab, "help", *words).stdout == text
+    assert run(lab, "help", "-o").stdout == run(lab, "help", "output").stdout
 
 
 def test_help_still_explains_commands(lab: Lab) -> None:

@@ -38,12 +38,11 @@ package struct LostNodes {
         try await frontier.smallHosts.expandAll(writer)
         var next: FrontierKey? = FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)
         while let from = next {
-            let end = Box<FrontierKey>()
-            try await writer.commit { [self] batch throws(StoreError) in
-                end.value = try buryRows(from: from, &batch)
+            next = try await writer.result { [self] batch throws(StoreError) in
+                let end: FrontierKey? = try buryRows(from: from, &batch)
                 frontier.count(RunCounters(), &batch)
+                return end
             }
-            next = end.value
         }
         try await writer.commit { [self] batch throws(StoreError) in
             try buryTasks(&batch)

@@ -21,13 +21,14 @@ struct IndexBuilder: Sendable {
         }
         frontier.index = HostIndex(frontier.store, isKept ? state : IndexState(), weights)
         guard !state.isCurrent else { return }
-        let next = Box<IndexState.Checkpoint>()
-        next.value = state.checkpoint ?? .init(queued: frontier.counts.ledger.queued - frontier.absent.queued)
-        while let start = next.value {
-            try await writer.commit { batch throws(StoreError) in
-                next.value = try build(from: start)
+        var next: IndexState.Checkpoint? =
+            state.checkpoint ?? .init(queued: frontier.counts.ledger.queued - frontier.absent.queued)
+        while let start = next {
+            next = try await writer.result { batch throws(StoreError) in
+                let end: IndexState.Checkpoint? = try build(from: start)
                 frontier.index?.flush(sequence: frontier.counts.frontierSequence, &batch)
-                IndexState.mark(next.value, &batch)
+                IndexState.mark(end, &batch)
+                return end
             }
             let done = HumanText.count(frontier.index?.totals.urls ?? 0)
             progress.report("indexing the queue: \(done) of \(HumanText.count(start.queued, "URL"))")

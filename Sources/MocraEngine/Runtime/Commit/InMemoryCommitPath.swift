@@ -113,14 +113,12 @@ final class InMemoryCommitPath: CommitPath {
         if candidates.contains(where: { suspended.contains($0.payload.moduleIndex) }) {
             errorLimits.setAsideSuspended()
         }
-        queue.report()
+        queue.countOutstanding()
         hold.release()
     }
 
     /// Sends candidates to the lanes that own their hosts, as one message per lane.
-    private func route(
-        _ candidates: [FrontierCandidate<PendingRequest>]
-    ) {
+    private func route(_ candidates: [FrontierCandidate<PendingRequest>]) {
         guard !candidates.isEmpty else { return }
         let laneCount = context.limits.laneCount
         guard laneCount > 1 else { return control.send(message(candidates), to: 0) }
@@ -132,9 +130,7 @@ final class InMemoryCommitPath: CommitPath {
         .frontier(.candidates(candidates, RunHold(context.coordinator, count: candidates.count)))
     }
 
-    private func count(
-        _ candidate: FrontierCandidate<PendingRequest>, filtered reason: SkipReason
-    ) {
+    private func count(_ candidate: FrontierCandidate<PendingRequest>, filtered reason: SkipReason) {
         if reason == .scope { statistics.outOfScope.count(candidate.url.host) }
         if reason == .urlTooLong {
             let limit = context.limits.frontier.maxURLLength
@@ -145,9 +141,7 @@ final class InMemoryCommitPath: CommitPath {
 
     // MARK: Step inputs
 
-    func fail(
-        _ input: StepInput, _ kind: ErrorKind, _ message: String
-    ) {
+    func fail(_ input: StepInput, _ kind: ErrorKind, _ message: String) {
         if !refetchOrigin(of: input) {
             statistics.count(kind)
             errorLimits.check(kind, module: input.moduleIndex)

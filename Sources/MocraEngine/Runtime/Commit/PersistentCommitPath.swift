@@ -168,9 +168,7 @@ final class PersistentCommitPath: CommitPath {
         return commit
     }
 
-    private func links(of page: Attempt, _ lineages: RequestLineages)
-        -> FoundRequests
-    {
+    private func links(of page: Attempt, _ lineages: RequestLineages) -> FoundRequests {
         guard page.participant != nil else {
             return builder.candidates(
                 of: page.output, from: page.entry, lineages,
@@ -208,9 +206,7 @@ final class PersistentCommitPath: CommitPath {
 
     /// Waits until the shards of a module's first seed origins know them. Otherwise a link from a third shard
     /// could arrive first, and be fetched without credentials. Returns false if the lane stops meanwhile.
-    private func announce(_ origins: Set<String>, module: Int)
-        async throws(StoreError) -> Bool
-    {
+    private func announce(_ origins: Set<String>, module: Int) async throws(StoreError) -> Bool {
         guard origins.count > 1, let outbox = durable.frontier.outbox.remote?.outbox,
             context.modules[module].hasCredentials, announced.insert(module).inserted
         else { return true }
@@ -239,9 +235,7 @@ final class PersistentCommitPath: CommitPath {
 
     // MARK: Step inputs
 
-    func fail(
-        _ input: StepInput, _ kind: ErrorKind, _ message: String
-    ) {
+    func fail(_ input: StepInput, _ kind: ErrorKind, _ message: String) {
         let module = input.moduleIndex
         let letter = Tally.deadLetter(module: context.modules[module].name, kind)
         let path = control.bind(self)

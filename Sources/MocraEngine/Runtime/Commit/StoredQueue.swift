@@ -41,9 +41,7 @@ final class StoredQueue {
 
     // MARK: Paging
 
-    func receive(
-        _ delivery: StoreDelivery, _ frontier: inout LaneFrontier, _ statistics: LaneStatistics
-    ) {
+    func receive(_ delivery: StoreDelivery, _ frontier: inout LaneFrontier, _ statistics: LaneStatistics) {
         switch delivery {
         case .transferred: preconditionFailure("the result of a transfer is for the commit path")
         case .stored(let urls): pager.stored(urls, &frontier)

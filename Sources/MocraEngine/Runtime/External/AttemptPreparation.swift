@@ -1,6 +1,8 @@
 import MocraFastPath
 
 /// The call of an `ExternalNode` before a fetch.
+///
+/// Isolation: the lane that owns it.
 final class AttemptPreparation {
     private let context: RunContext
     private let queue: LaneQueue
@@ -23,9 +25,7 @@ final class AttemptPreparation {
     }
 
     /// Calls the step. The verdict is nil if the page is to be fetched.
-    func ask(_ step: any ExternalNode, _ attempt: Attempt) async -> (
-        Verdict?, FetchProxy?
-    ) {
+    func ask(_ step: any ExternalNode, _ attempt: Attempt) async -> (Verdict?, FetchProxy?) {
         // The call may be queued behind one that awaits a fetch from the same host.
         let loan = slots.lend(at: attempt.url)
         let result: ExternalAttempt

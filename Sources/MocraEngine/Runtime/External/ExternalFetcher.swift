@@ -20,9 +20,7 @@ final class ExternalFetcher {
         self.subrequests = subrequests
     }
 
-    func fetch(_ page: PendingRequest, proxy: FetchProxy?)
-        async throws(FetchError) -> OwnedAnswer
-    {
+    func fetch(_ page: PendingRequest, proxy: FetchProxy?) async throws(FetchError) -> OwnedAnswer {
         var page: PendingRequest = page
         page.request.normalizeURL()
         let module: Int = page.moduleIndex
@@ -52,9 +50,7 @@ final class ExternalFetcher {
     }
 
     /// Repeats a request that could not leave, as during its host's backoff.
-    private func send(_ subrequest: Subrequest) async throws(FetchError)
-        -> OwnedAnswer
-    {
+    private func send(_ subrequest: Subrequest) async throws(FetchError) -> OwnedAnswer {
         for _ in 0..<ResponseClassifier.localRetriesMax {
             do throws(FetchError) {
                 return try await subrequests.fetch(subrequest)

@@ -27,8 +27,8 @@ final class ExternalRunServices: ExternalServices {
     func fetch(_ request: Request, proxy: FetchProxy?) async throws(FetchError) -> OwnedAnswer {
         guard let lane = lane.withLock({ $0 }) else { throw .cancellation }
         let page = PendingRequest(request: request, moduleIndex: module, nodeIndex: 0, parent: nil)
-        return try await lane.run { lane throws(FetchError) in
-            try await lane.externalFetcher.fetch(page, proxy: proxy)
+        return try await lane.run { helpers throws(FetchError) in
+            try await helpers.externalFetcher.fetch(page, proxy: proxy)
         }
     }
 }

@@ -395,7 +395,7 @@ import MocraFastPath
 
     private func filterUnstarted() {
         queue.frontier.refuseUnstarted(.budget)
-        queue.report()
+        queue.countOutstanding()
     }
 
     // MARK: Messages
@@ -446,7 +446,7 @@ import MocraFastPath
         assumeIsolated { body($0.helpers.parts) }
     }
 
-    /// `run` cannot return a `Response`, which is not copyable.
+    /// As `SessionClient.fetch`. `run` cannot return a `Response`, which is not copyable.
     func fetchInSession(_ page: PendingRequest) async throws(FetchError) -> Response {
         try await helpers.sessions.fetch(page)
     }

@@ -16,9 +16,7 @@ final class ErrorLimits {
 
     /// Counts a failure that may not be the site's fault. Too many in a row stop the run, or suspend the
     /// module if the run has others.
-    func check(
-        _ kind: ErrorKind, module: Int, host: Substring? = nil
-    ) {
+    func check(_ kind: ErrorKind, module: Int, host: Substring? = nil) {
         if let stop = context.errorWatch.failed(kind, module: module, host: host) { enforce(stop) }
     }
 

@@ -1,7 +1,7 @@
 import MocraFastPath
 
-/// All that a helper may ask of the lane itself: whether it is stopping, to look for work, and to reach the
-/// run's other lanes.
+/// How a helper reaches the lane itself: to learn whether it is stopping, to have it look for work, to be
+/// called back on it, and to use the run's other lanes.
 ///
 /// Isolation: the lane that owns it.
 final class LaneControl {
@@ -9,14 +9,16 @@ final class LaneControl {
     private(set) var isClosing: Bool = false
 
     private let coordinator: RunCoordinator
+    private let index: Int
     private let isResumable: Bool
     /// Nil until `connect`. Only the lane's own code and a `LaneBound` call a helper, and both hold the lane.
     private unowned var connected: CrawlLane?
     /// Empty once the lane has closed.
     private var peers: [CrawlLane] = []
 
-    init(_ coordinator: RunCoordinator, _ policy: CommitPolicy) {
+    init(_ coordinator: RunCoordinator, index: Int, _ policy: CommitPolicy) {
         self.coordinator = coordinator
+        self.index = index
         isResumable = policy.isResumable
     }
 
@@ -47,6 +49,7 @@ final class LaneControl {
     /// Whether to discard what a cancelled module returns. It may be partial, and a resume repeats the call.
     var isAborted: Bool { isClosing && isResumable }
 
+    /// For code that is not the lane's own, such as a registered downloader.
     var services: StageServices { StageServices(lane) }
 
     /// Wakes a worker if there is something to do. Call it after every event that may have brought work.
@@ -71,8 +74,8 @@ final class LaneControl {
     /// It never waits, so two lanes cannot deadlock. The mailbox is bounded because each worker sends the
     /// links of one page and then fetches again.
     func send(_ message: LaneMessage, to index: Int) {
-        let peer: CrawlLane = peers[index]
-        if peer === lane { peer.assumeIsolated { $0.receive(message) } } else { peer.post(message) }
+        guard index == self.index else { return peers[index].post(message) }
+        lane.assumeIsolated { $0.receive(message) }
     }
 
     func send(_ message: LaneMessage, toOwnerOf url: WebURL) { send(message, to: owner(of: url)) }

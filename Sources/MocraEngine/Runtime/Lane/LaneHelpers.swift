@@ -1,4 +1,4 @@
-/// Creates the helpers that perform a lane's jobs. Each uses only those above it, and none has the lane.
+/// Creates the helpers that perform a lane's jobs. Each holds only those that were created before it.
 ///
 /// Isolation: the lane that owns it.
 final class LaneHelpers {
@@ -26,7 +26,7 @@ final class LaneHelpers {
     // A run that does not use these does not create them.
     private(set) lazy var subrequests: SubrequestClient = SubrequestClient(parts, slots, fetcher, shards)
     private(set) lazy var sessions: SessionClient = SessionClient(parts, fetcher, shards)
-    private(set) lazy var refetches: RefetchClient = RefetchClient(parts, reachability)
+    private(set) lazy var refetches: RefetchClient = RefetchClient(parts, reachability, subrequests)
     private(set) lazy var sitemaps: KnownSitemaps = KnownSitemaps(parts, steps)
     private(set) lazy var preparation: AttemptPreparation = AttemptPreparation(parts, slots, steps, failures)
     private(set) lazy var externalFetcher: ExternalFetcher = ExternalFetcher(parts, subrequests)

@@ -39,7 +39,7 @@ final class LaneParts {
         leases = LeasedPages(context, policy, queue)
         statistics = LaneStatistics(context)
         load = LaneLoad(context, lane)
-        control = LaneControl(context.coordinator, policy)
+        control = LaneControl(context.coordinator, index: index, policy)
         calls = ModuleCalls(
             ModuleDeadlines(lane, timeoutMs: context.limits.moduleTimeoutMs, pulse: pulse), store?.marks,
             context, queue)

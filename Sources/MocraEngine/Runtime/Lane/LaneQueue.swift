@@ -32,7 +32,7 @@ final class LaneQueue {
     }
 
     /// Makes the run's outstanding work agree with the frontier. That may complete an in-memory run.
-    func report() { queuedURLs?.set(frontier.table.count) }
+    func countOutstanding() { queuedURLs?.set(frontier.table.count) }
 
     /// Whether the ledger balances, and agrees with what the frontier holds.
     func isLedgerRight() -> Bool {
@@ -61,7 +61,7 @@ final class LaneQueue {
     /// but the ledger still counts it as queued.
     func setAside(_ pending: PendingRequest) {
         stored?.pager.setAside(pending, &frontier)
-        report()
+        countOutstanding()
     }
 
     /// Credits the domains that a page links to. Returns the new votes for hosts in scope.

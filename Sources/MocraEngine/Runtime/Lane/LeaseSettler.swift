@@ -99,7 +99,7 @@ final class LeaseSettler {
     /// A finished, skipped or failed page has left the frontier.
     private func released(_ attempt: Attempt) {
         store?.queue.pager.settled(attempt.page, &queue.frontier)
-        queue.report()
+        queue.countOutstanding()
         attempt.hold?.release()
     }
 

@@ -1,6 +1,8 @@
 import MocraFastPath
 
 /// Finds the verdict for a page whose fetch or step has failed.
+///
+/// Isolation: the lane that owns it.
 final class FailureHandler {
     private let context: RunContext
     private let pipeline: Pipeline
@@ -56,9 +58,7 @@ final class FailureHandler {
 
     /// Ends a page without a fetch, because its host or its robots.txt failed.
     @inline(never)
-    func hostFailed(_ attempt: Attempt, _ failure: FetchFailure, wasTried: Bool)
-        async -> Verdict
-    {
+    func hostFailed(_ attempt: Attempt, _ failure: FetchFailure, wasTried: Bool) async -> Verdict {
         attempt.record = FetchRecord(failure, fetchMs: 0, at: .now())
         if failure.concernsSite, !attempt.page.request.has(.unfetched),
             let verdict = await pipeline.failed(failure, attempt)
@@ -71,9 +71,7 @@ final class FailureHandler {
     /// Ends a page that gets no further attempt. If nothing was tried for it, it becomes a dead letter, so
     /// that it can be requeued.
     @inline(never)
-    func giveUp(_ attempt: Attempt, _ failure: FetchFailure, wasTried: Bool)
-        async -> Verdict
-    {
+    func giveUp(_ attempt: Attempt, _ failure: FetchFailure, wasTried: Bool) async -> Verdict {
         attempt.record = FetchRecord(failure, fetchMs: 0, at: .now())
         let isLost = failure.kind != .blocked && !wasTried
         let isDeadLetter = isLost || retries.classifier.isDeadLetter(failure, leases.attempts(attempt.id))
@@ -81,9 +79,7 @@ final class FailureHandler {
     }
 
     /// Runs the `giveUp` phase, and then ends the page as failed unless a stage has another way.
-    private func end(
-        _ attempt: Attempt, _ failure: FetchFailure, isDeadLetter: Bool
-    ) async -> Verdict {
+    private func end(_ attempt: Attempt, _ failure: FetchFailure, isDeadLetter: Bool) async -> Verdict {
         for stage in pipeline.giveUp {
             switch stage.giveUp(attempt, after: failure) {
             case nil: break
@@ -108,9 +104,7 @@ final class FailureHandler {
     }
 
     /// Ends a page that has no response, with whatever its step makes of the failure.
-    private func passToStep(_ attempt: Attempt, _ failure: FetchFailure) async
-        -> Verdict
-    {
+    private func passToStep(_ attempt: Attempt, _ failure: FetchFailure) async -> Verdict {
         if failure.kind == .blocked, attempt.rules?.reach.carriesWork != true { return .filter(.blocked) }
         settler.countFailure(attempt, failure.kind, failure.message, isNoted: attempt.page.isStart)
         return await steps.handle(failure, attempt)
@@ -153,9 +147,7 @@ final class FailureHandler {
         return .retry(afterMs: afterMs, cause: .module)
     }
 
-    private func applyRetryPolicy(_ attempt: Attempt, _ failure: FetchFailure)
-        -> ErrorPolicy.Decision
-    {
+    private func applyRetryPolicy(_ attempt: Attempt, _ failure: FetchFailure) -> ErrorPolicy.Decision {
         attempt.record = FetchRecord(failure, of: attempt.record)
         var facts = FailureFacts(failure.kind)
         facts.phase = .parse

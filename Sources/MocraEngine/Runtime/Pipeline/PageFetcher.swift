@@ -1,6 +1,8 @@
 import MocraFastPath
 
 /// Fetches a leased page, and tells the frontier and the statistics how that went.
+///
+/// Isolation: the lane that owns it.
 final class PageFetcher {
     private let context: RunContext
     private let pipeline: Pipeline
@@ -33,9 +35,7 @@ final class PageFetcher {
 
     /// Waits for the module's rate limit and concurrency limit. False if the run stopped meanwhile.
     @inline(never)
-    func enterModuleLimits(_ attempt: Attempt, at turn: LoopInstant?) async
-        -> Bool
-    {
+    func enterModuleLimits(_ attempt: Attempt, at turn: LoopInstant?) async -> Bool {
         if let turn, turn > attempt.startedAt {
             // A cancelled task does not sleep, and its fetch fails.
             try? await Task.sleep(for: .nanoseconds(turn.nanoseconds - attempt.startedAt.nanoseconds))
@@ -93,9 +93,7 @@ final class PageFetcher {
 
     /// Frees the host's slot and accounts for a download.
     @inline(never)
-    private func fetched(
-        _ download: consuming Download, from url: WebURL, _ attempt: Attempt
-    ) -> Response {
+    private func fetched(_ download: consuming Download, from url: WebURL, _ attempt: Attempt) -> Response {
         let id = attempt.id
         let now = LoopInstant.now()
         let timing = download.timing
@@ -193,9 +191,7 @@ final class PageFetcher {
     }
 
     /// Ends a fetch in the frontier. Other runs and later processes obey a pause that it causes.
-    private func end(
-        _ attempt: Attempt, sentAt: LoopInstant?, _ report: HostReport?
-    ) {
+    private func end(_ attempt: Attempt, sentAt: LoopInstant?, _ report: HostReport?) {
         let host = attempt.entry.host
         let before = queue.frontier.hosts[host].politeness.backoff.pauseMs
         if let pauseMs = queue.frontier.fetchEnded(attempt.id, sentAt: sentAt, report), let now = report?.at {

@@ -4,6 +4,8 @@ import MocraFastPath
 ///
 /// An async function's frame has space for the temporaries of everything that is inlined into it, and a lane
 /// has over a thousand workers. The functions between the suspension points are therefore never inlined.
+///
+/// Isolation: the lane that owns it.
 final class PageProcessor {
     private let context: RunContext
     private let store: LaneStore?
@@ -55,9 +57,7 @@ final class PageProcessor {
     }
 
     @inline(never)
-    private func read(_ response: consuming Response, _ attempt: Attempt) async
-        -> Verdict
-    {
+    private func read(_ response: consuming Response, _ attempt: Attempt) async -> Verdict {
         var response = consume response
         if let verdict = await pipeline.run(pipeline.response, &response, attempt) {
             responses.intercepted(response, verdict, attempt)
@@ -113,9 +113,7 @@ final class PageProcessor {
     }
 
     @inline(never)
-    private func afterWrites(_ attempt: Attempt, _ verdict: Verdict) async
-        -> Verdict
-    {
+    private func afterWrites(_ attempt: Attempt, _ verdict: Verdict) async -> Verdict {
         // A host's backoff must begin at once, and the page will have another response.
         if case .retry(_, .target, _) = verdict { return verdict }
         return await failureOfWrites(attempt).map { .failRun(.sink($0)) } ?? verdict

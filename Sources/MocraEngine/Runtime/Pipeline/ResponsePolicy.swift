@@ -1,6 +1,8 @@
 import MocraFastPath
 
 /// Applies the retry policy to a response.
+///
+/// Isolation: the lane that owns it.
 final class ResponsePolicy {
     private let context: RunContext
     private let pipeline: Pipeline
@@ -22,9 +24,7 @@ final class ResponsePolicy {
 
     /// Accounts for a response whose page a stage has ended before the policy saw it.
     @inline(never)
-    func intercepted(
-        _ response: borrowing Response, _ verdict: Verdict, _ attempt: Attempt
-    ) {
+    func intercepted(_ response: borrowing Response, _ verdict: Verdict, _ attempt: Attempt) {
         guard !attempt.isSettled else { return }
         if case .commit = verdict { statistics.countResponse(attempt.record) }
         let writes = pipeline.received(

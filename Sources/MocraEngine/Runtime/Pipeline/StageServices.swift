@@ -84,7 +84,7 @@ struct StageServices: Sendable {
 
     /// Sends a request under its host's robots.txt and limits.
     func fetch(_ subrequest: Subrequest) async throws(FetchError) -> OwnedAnswer {
-        try await lane.run { lane throws(FetchError) in try await lane.subrequests.fetch(subrequest) }
+        try await lane.run { helpers throws(FetchError) in try await helpers.subrequests.fetch(subrequest) }
     }
 
     /// Sends a request at once, with its session's cookies, and follows its redirects.

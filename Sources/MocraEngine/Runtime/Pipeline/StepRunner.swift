@@ -1,6 +1,8 @@
 import MocraFastPath
 
 /// Calls a page's step under the module's deadline, and marks the page in case that crashes the process.
+///
+/// Isolation: the lane that owns it.
 final class StepRunner {
     private let context: RunContext
     private let pipeline: Pipeline

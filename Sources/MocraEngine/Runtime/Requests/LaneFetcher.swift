@@ -119,9 +119,7 @@ final class LaneFetcher {
 
     /// Throws if the run stopped, the host was blocked or the lease expired while the fetch waited.
     @inline(never)
-    private func checkAfterWaiting(_ url: WebURL, host: String, isPage: Bool)
-        throws(FetchError)
-    {
+    private func checkAfterWaiting(_ url: WebURL, host: String, isPage: Bool) throws(FetchError) {
         if isPage, control.dismissesWaitingPages { throw .cancellation }
         if let until = context.politeness.sharedHosts?.hosts.blockedUntil(host) {
             throw backOff(from: url, until: until)
@@ -173,9 +171,7 @@ final class LaneFetcher {
 
     /// Waits for other runs at the host's IP address. A cancelled task gets no permit, and its fetch fails.
     @inline(never)
-    private func addressPermit(for url: WebURL, isPage: Bool) async
-        -> AddressLimiter.Permit?
-    {
+    private func addressPermit(for url: WebURL, isPage: Bool) async -> AddressLimiter.Permit? {
         let index = queue.frontier.hostIndex(of: url)
         guard let address = queue.frontier.hosts[index].address.value,
             let limiter = context.politeness.addressLimiter, !(isPage && control.dismissesWaitingPages)

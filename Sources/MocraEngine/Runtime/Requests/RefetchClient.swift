@@ -2,6 +2,8 @@ import MocraFastPath
 
 /// Fetches a finished page once more, outside the frontier, with retries. Its module's limits and its host's
 /// robots.txt, delay and blocks apply.
+///
+/// Isolation: the lane that owns it.
 final class RefetchClient {
     enum Outcome: Equatable {
         case fetched
@@ -31,13 +33,15 @@ final class RefetchClient {
     private let queue: LaneQueue
     private let control: LaneControl
     private let reachability: Reachability
+    private let subrequests: SubrequestClient
 
-    init(_ parts: LaneParts, _ reachability: Reachability) {
+    init(_ parts: LaneParts, _ reachability: Reachability, _ subrequests: SubrequestClient) {
         context = parts.context
         requestBuilder = parts.requestBuilder
         queue = parts.queue
         control = parts.control
         self.reachability = reachability
+        self.subrequests = subrequests
     }
 
     func fetch(_ job: Job) async -> Outcome {
@@ -91,7 +95,7 @@ final class RefetchClient {
         subrequest.obeysRobots = context.politeness.obeysRobots(page)
         subrequest.recorder = job.recorder
         do throws(FetchError) {
-            let answer = try await control.services.fetch(subrequest)
+            let answer = try await subrequests.fetch(subrequest)
             // Behind proxies all hosts would seem to be at one address.
             if context.network.router.proxies(of: page.moduleIndex) == nil {
                 queue.frontier.found(queue.frontier.hostIndex(of: page.request.url), at: answer.remoteAddress)

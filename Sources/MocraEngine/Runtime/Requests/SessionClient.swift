@@ -1,6 +1,8 @@
 import MocraFastPath
 
 /// Sends the requests that set up a session: with its cookies, and without robots.txt, queues and retries.
+///
+/// Isolation: the lane that owns it.
 final class SessionClient {
     private let context: RunContext
     private let pipeline: Pipeline

@@ -1,6 +1,8 @@
 import MocraFastPath
 
 /// Answers a request of `SiteRobots` from the robots.txt that the frontier has read, without a second fetch.
+///
+/// Isolation: the lane that owns it.
 final class KnownSitemaps {
     private let context: RunContext
     private let requestBuilder: FetchRequestBuilder
@@ -35,19 +37,17 @@ final class KnownSitemaps {
     }
 
     /// Gives the step a robots.txt that has these sitemaps.
-    func answer(_ attempt: Attempt, with sitemaps: [String]) async
-        -> Verdict
-    {
+    func answer(_ attempt: Attempt, with sitemaps: [String]) async -> Verdict {
         let file = OwnedAnswer(
             status: 200, headers: [HeaderField("Content-Type", "text/plain")],
             body: sitemaps.flatMap { Array("Sitemap: \($0)\n".utf8) })
         let response = Response(
             Download(file), pending: attempt.page, depth: attempt.entry.depth, fetchMs: 0, fetchedAt: .now())
         let step = context.modules[attempt.module].nodes[attempt.page.nodeIndex]
-        let place = leases.parseContext(attempt.id, at: response.fetchedAt, fetchMs: 0)
+        let parseContext = leases.parseContext(attempt.id, at: response.fetchedAt, fetchMs: 0)
         do {
             // The step is built in, so it needs no deadline.
-            let output = try await step.parse(response, place)
+            let output = try await step.parse(response, parseContext)
             return steps.commit(output, attempt)
         } catch {
             return .deadLetter(.parse, "\(error)")

@@ -78,9 +78,7 @@ final class RobotsFetcher {
     }
 
     @inline(never)
-    private func reuse(
-        _ response: RobotsCache.Response, ageMs: Int, _ ticket: RobotsTicket
-    ) {
+    private func reuse(_ response: RobotsCache.Response, ageMs: Int, _ ticket: RobotsTicket) {
         queue.frontier.robotsFetchEnded(ticket, sentAt: nil, isUnsent: true)
         switch response {
         case .rules(let rules, let freshMs):
@@ -183,9 +181,7 @@ final class RobotsFetcher {
     }
 
     @inline(never)
-    private func failed(
-        _ error: FetchError, _ ticket: RobotsTicket, startedAt: LoopInstant
-    ) async {
+    private func failed(_ error: FetchError, _ ticket: RobotsTicket, startedAt: LoopInstant) async {
         statistics.inFlight -= 1
         if error.kind == .dns { statistics.meter.count(.lookupFailure) }
         let (failedAt, host) = (LoopInstant.now(), queue.frontier.hostIndex(of: ticket.url))
@@ -245,9 +241,7 @@ final class RobotsFetcher {
     }
 
     /// Sends a ticket's request, through another shard if a redirect has led to one of its hosts.
-    private func download(_ ticket: RobotsTicket) async throws(FetchError)
-        -> Download
-    {
+    private func download(_ ticket: RobotsTicket) async throws(FetchError) -> Download {
         guard let shard = shards.otherShard(for: ticket.url) else {
             return try await fetcher.fetch(
                 pipeline.sending(fetchRequest(ticket)), of: nil,
@@ -307,9 +301,7 @@ final class RobotsFetcher {
         }
     }
 
-    private func perform(
-        _ step: OriginRobotsMachine.Step, _ ticket: RobotsTicket, _ found: Found
-    ) {
+    private func perform(_ step: OriginRobotsMachine.Step, _ ticket: RobotsTicket, _ found: Found) {
         let outcome: RobotsOutcome
         switch step {
         case .readRules: outcome = .rules(found.rules)
@@ -342,9 +334,7 @@ final class RobotsFetcher {
     }
 
     /// Applies an origin's robots.txt on the lane that owns the origin, and stores it.
-    func apply(
-        _ outcome: RobotsOutcome, of home: WebURL, freshMs: Int?, ageMs: Int
-    ) {
+    func apply(_ outcome: RobotsOutcome, of home: WebURL, freshMs: Int?, ageMs: Int) {
         queue.frontier.robotsKnown(outcome, of: home, freshMs: freshMs, ageMs: ageMs, at: LoopInstant.now())
         if case .allowAll = outcome { queue.stored?.hosts.save(.allowAll, of: home) }
         guard case .rules(let rules) = outcome else { return }

@@ -52,8 +52,9 @@ struct RunHandle: Sendable {
         }
         guard let node = node ?? 0, let hold = RunHold(fromOutside: context.coordinator) else { return nil }
         defer { hold.release() }
-        return try await lanes[0].run { lane throws(StoreError) in
-            try await lane.additions.add(request.urls, module: module, node: node, refetches: request.isAgain)
+        return try await lanes[0].run { helpers throws(StoreError) in
+            try await helpers.additions.add(
+                request.urls, module: module, node: node, refetches: request.isAgain)
         }
     }
 

@@ -45,9 +45,7 @@ final class ShardClient {
     }
 
     /// Repeats a call until the shard responds. Nil if this lane stops first.
-    private func call(_ shard: Int, _ call: ShardCalls.Call, timeoutMs: Int)
-        async -> ShardCalls.Reply?
-    {
+    private func call(_ shard: Int, _ call: ShardCalls.Call, timeoutMs: Int) async -> ShardCalls.Reply? {
         while !control.isStopping, let shared = context.shard.calls {
             control.preconditionIsolated()
             if let reply = await shared.call(shard, call, timeoutMs: timeoutMs) { return reply }

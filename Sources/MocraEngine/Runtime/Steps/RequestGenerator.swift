@@ -103,9 +103,7 @@ final class RequestGenerator {
     /// Queues a batch of a streaming step's requests, and returns once the frontier has capacity for more.
     ///
     /// Errors: `CancellationError` if this process wants no more of them.
-    private func pass(
-        _ requests: [Request], of input: StepInput, _ lineages: RequestLineages
-    ) async throws {
+    private func pass(_ requests: [Request], of input: StepInput, _ lineages: RequestLineages) async throws {
         // The wait is not the module's time.
         guard calls.end() else { throw CancellationError() }
         let wantsMore = await take(requests, of: input, lineages)
@@ -125,9 +123,7 @@ final class RequestGenerator {
     }
 
     /// Queues a streamed batch and waits for frontier capacity. Returns whether more requests are wanted.
-    private func take(
-        _ requests: [Request], of input: StepInput, _ lineages: RequestLineages
-    ) async -> Bool {
+    private func take(_ requests: [Request], of input: StepInput, _ lineages: RequestLineages) async -> Bool {
         guard !control.isStopping, !context.errorWatch.isHeld(input.moduleIndex),
             await enqueue(requests, of: input, lineages, isLast: false)
         else { return false }

@@ -63,9 +63,7 @@ final class URLAdditions {
     }
 
     /// Returns false if the store has failed, which ends the run.
-    func admit(seeds requests: [Request], to durable: DurableRun) async
-        -> Bool
-    {
+    func admit(seeds requests: [Request], to durable: DurableRun) async -> Bool {
         var filter = BatchFilter()
         let candidates = CandidateBuilder(context, filtersOnlyLane: nil)
             .candidates(requests, from: RequestSource(module: 0, node: 0), nil, seen: &filter)
@@ -83,7 +81,7 @@ final class URLAdditions {
         }
     }
 
-    /// Judges the links again that their sender refused, and that this shard's scope has.
+    /// Checks links against this shard's scope, if another shard has refused them as out of scope.
     func reconsider(_ links: [FrontierStore.Found]) -> [FrontierStore.Found] {
         let builder = CandidateBuilder(context, filtersOnlyLane: nil)
         return links.map { link in

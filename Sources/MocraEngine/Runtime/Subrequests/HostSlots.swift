@@ -27,6 +27,7 @@ final class HostSlots {
     private var lastWaiter = 0
     /// By host: the subrequests in flight, less the pages that lend their slot to a downloader's requests.
     private var used: [Substring: Int] = [:]
+    /// Changes when a navigation takes a slot, and when it ends.
     private var navigations: Int = 0
 
     init(_ parts: LaneParts) {
@@ -68,6 +69,7 @@ final class HostSlots {
         return true
     }
 
+    /// Waits for a slot, which the caller returns with `use`.
     func take(at url: WebURL) async throws(FetchError) {
         let (turns, turn) = AsyncStream.makeStream(of: Void.self)
         lastWaiter += 1
@@ -105,9 +107,8 @@ final class HostSlots {
         waiters = waiting
     }
 
-    func waitForHost(of url: WebURL, keepsDelay: Bool)
-        async throws(FetchError)
-    {
+    /// Waits for the end of the host's backoff, and optionally of its delay. Throws if that is far away.
+    func waitForHost(of url: WebURL, keepsDelay: Bool) async throws(FetchError) {
         var turn = keepsDelay ? queue.frontier.reserveNavigation(to: url, at: .now()) : .now()
         while true {
             let (host, now) = (queue.frontier.hostIndex(of: url), LoopInstant.now())

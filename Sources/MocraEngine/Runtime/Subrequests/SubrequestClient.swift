@@ -40,9 +40,7 @@ final class SubrequestClient {
     }
 
     /// Sends a subrequest for a host of this lane.
-    func serve(_ subrequest: Subrequest)
-        async throws(FetchError) -> OwnedAnswer
-    {
+    func serve(_ subrequest: Subrequest) async throws(FetchError) -> OwnedAnswer {
         guard subrequest.obeysRobots, context.politeness.obeysRobots(subrequest.module) else {
             return try await send(subrequest)
         }
@@ -58,9 +56,7 @@ final class SubrequestClient {
         return try await send(subrequest)
     }
 
-    private func send(_ subrequest: Subrequest) async throws(FetchError)
-        -> OwnedAnswer
-    {
+    private func send(_ subrequest: Subrequest) async throws(FetchError) -> OwnedAnswer {
         let url: WebURL = subrequest.request.url
         guard !control.isClosing else { throw .cancellation }
         queue.frontier.addSubrequests(1, to: url)

@@ -21,9 +21,7 @@ final class SubrequestRobots {
         control = parts.control
     }
 
-    func outcome(for subrequest: Subrequest) async throws(FetchError)
-        -> RobotsOutcome
-    {
+    func outcome(for subrequest: Subrequest) async throws(FetchError) -> RobotsOutcome {
         let url = subrequest.request.url
         let origin = url.origin
         while true {
