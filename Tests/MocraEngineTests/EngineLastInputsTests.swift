@@ -20,6 +20,7 @@ import Testing
 
         init(from decoder: any Decoder) throws {
             number = try decoder.container(keyedBy: CodingKeys.self).decode(Int.self, forKey: .number)
+            // tidy: allow sleep because the test shows that nothing happens meanwhile
             usleep(50_000)
             events.withLock { $0.append("decoded") }
         }
@@ -41,6 +42,7 @@ import Testing
             [try Request(url)]
         }
         func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
+            // tidy: allow sleep because it only makes it likelier that the page is the last work to end
             try await Task.sleep(for: .milliseconds(20))
             var output = NodeOutput()
             for number in 0..<2 { output.join(Merge.self, SlowPart(number), key: "\(number)") }
