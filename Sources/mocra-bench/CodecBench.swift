@@ -1,5 +1,6 @@
 // Times the encoding and decoding of one envelope.
 internal import Glibc
+internal import MocraEngine
 internal import MocraFastPath
 
 /// The operations that are measured.
@@ -151,7 +152,7 @@ struct CodecResult {
         var lines: [String] = []
         for row in CodecRow.allCases {
             let own = RoundFigures(nanoseconds[row] ?? [])
-            var line = row.title + String(repeating: " ", count: 20 - row.title.count)
+            var line = TextTable.left(row.title, 20)
             line += "\(own.text(0)) ns"
             if isCounted { line += "; \(RoundFigures(allocations[row] ?? []).median(2)) allocations" }
             if let ratio = ratio(row) { line += "; \(ratio.text(2)) of msgpack-c" }

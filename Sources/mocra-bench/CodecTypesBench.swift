@@ -1,3 +1,4 @@
+internal import MocraEngine
 internal import MocraFastPath
 
 /// Times a service's own types, through Codable and, in a build with the trait `Macros`, through the macro.
@@ -76,7 +77,7 @@ struct CodecTypesBench {
     private var rows: [(key: String, value: [Double])] { nanoseconds.sorted { $0.key < $1.key } }
 
     var text: String {
-        rows.map { $0 + String(repeating: " ", count: 24 - $0.count) + RoundFigures($1).text(0) + " ns" }
+        rows.map { TextTable.left($0, 24) + RoundFigures($1).text(0) + " ns" }
             .joined(separator: "\n")
     }
 

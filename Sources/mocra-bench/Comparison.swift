@@ -1,5 +1,6 @@
 // Runs mocra-bench and its peers in turn on one URL, as separate processes, and compares CPU per request.
 internal import Glibc
+internal import MocraEngine
 internal import MocraFastPath
 
 struct Comparison {
@@ -107,7 +108,7 @@ struct ComparisonResult {
         var lines = ["mocra           \(Self.cpu(mocra)) µs CPU per request, \(Self.rate(mocra))/s"]
         for (peer, turns) in peers {
             let ratio = ratios(turns)
-            let name = peer.rawValue + String(repeating: " ", count: 16 - peer.rawValue.count)
+            let name = TextTable.left(peer.rawValue, 16)
             lines.append(
                 "\(name)\(Self.cpu(turns)) µs CPU per request, \(Self.rate(turns))/s; mocra takes"
                     + " \(ratio.median(3)) of it (\(round(ratio.low, 3)) to \(round(ratio.high, 3)))")

@@ -1,5 +1,7 @@
 // The results of the message queue benchmark, as text and JSON.
 
+internal import MocraEngine
+
 struct MessageQueueResult {
     struct Row {
         var inFlight: Int
@@ -19,7 +21,7 @@ struct MessageQueueResult {
     var text: String {
         let lines = rows.map { row in
             let name = "\(row.inFlight) in flight, batch \(row.batch)"
-            return name + String(repeating: " ", count: max(1, 26 - name.count))
+            return TextTable.left(name + " ", 26)
                 + "\(round(row.perSecond, 0)) messages/s, CPU \(round(row.cpuUsPerMessage, 2)) µs each,"
                 + " \(row.messages) in \(round(row.seconds, 1)) s"
         }

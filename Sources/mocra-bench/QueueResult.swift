@@ -1,5 +1,7 @@
 // The results of the queue benchmark, as text and JSON.
 
+internal import MocraEngine
+
 struct QueueResult {
     struct Row {
         var form: QueueBench.Form
@@ -23,7 +25,7 @@ struct QueueResult {
             let name = "\(row.form.rawValue), batch \(row.batch)"
             let ns = row.spread(\.nsPerMessage)
             let allocations = isCounted ? round(row.spread(\.allocationsPerMessage).high, 4) : "not counted"
-            return name + String(repeating: " ", count: max(1, 20 - name.count))
+            return TextTable.left(name + " ", 20)
                 + "\(round(ns.median, 1)) ns per message (\(round(ns.low, 1)) to \(round(ns.high, 1))),"
                 + " CPU \(round(row.spread(\.cpuNsPerMessage).median, 1)) ns,"
                 + " allocations \(allocations) at most,"

@@ -1,3 +1,5 @@
+internal import MocraEngine
+
 /// The figures of `mocra-bench raft`, as text and as JSON.
 struct RaftResult {
     struct Load {
@@ -92,6 +94,6 @@ struct RaftResult {
     }
 
     private func label(_ name: String) -> String {
-        "  " + name + String(repeating: " ", count: 7 - name.count)
+        "  " + TextTable.left(name, 7)
     }
 }

@@ -79,11 +79,9 @@ struct ClusterCommand: ParsableCommand {
             guard !members.isEmpty else { return }
             let headings = ["NAME", "ADDRESS", "ROLE", "STATE", "RUNS"] + (hasShards ? ["SHARDS"] : [])
             let rows = [headings + ["MODULES"]] + members
-            let widths = rows[0].indices.map { column in rows.map(\.[column].count).max() ?? 0 }
             print("")
-            for row in rows {
-                let padded = zip(row, widths).map { $0 + String(repeating: " ", count: $1 - $0.count + 2) }
-                print(padded.joined().trimmingCharacters(in: .whitespaces))
+            for row in TextTable.aligned(rows) {
+                print(row.joined(separator: "  ").trimmingCharacters(in: .whitespaces))
             }
         }
 

@@ -130,7 +130,7 @@ struct ConfigurationCommand: AsyncParsableCommand {
         private func printRow(_ name: String, _ count: Int?, _ bytes: Int) {
             var line = name
             for (cell, end) in [(count?.description ?? "", 28), ("\(bytes >> 20) MiB", 42)] {
-                line += String(repeating: " ", count: max(1, end - line.count - cell.count)) + cell
+                line += TextTable.right(" " + cell, end - line.count)
             }
             print(line)
         }

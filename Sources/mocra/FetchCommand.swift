@@ -219,7 +219,7 @@ struct FetchCommand: AsyncParsableCommand, BrieflyExplained {
         ]
         let width = 12
         return rows.map { name, microseconds in
-            name + String(repeating: " ", count: width - name.count) + "\(microseconds) µs\n"
+            TextTable.left(name, width) + "\(microseconds) µs\n"
         }.joined() + "received    \(response.wireBytes) bytes, \(response.bodyBytes) decoded\n"
             + "protocol    \(response.isHTTP2 ? "HTTP/2" : "HTTP/1.1")"
             + (response.tls.map { ", TLS \($0.version), \($0.cipher)" } ?? "") + "\n"

@@ -179,7 +179,7 @@ struct TopCommand: AsyncParsableCommand {
                 (run["pages_per_second"].rate, 7), ("\(run["pages"].count)", 10),
                 ("\(run["items"].count)", 10), ("\(run["queued"].count)", 10),
                 ("\(run["in_flight"].count)", 8),
-            ].map { String(repeating: " ", count: max(0, $1 - $0.count)) + $0 }.joined()
+            ].map(TextTable.right).joined()
             let text = run["waits_for"].text ?? run["trouble"].text ?? run["forecast"].text
             let name = HumanText.printable(run["name"].text ?? run["modules"].text ?? "")
             lines.append(

@@ -17,7 +17,7 @@ enum VersionText {
         lines.append("I/O driver " + (await driver()))
         let brokers = [("librdkafka", Brokers.kafkaVersion), ("libnats", Brokers.natsVersion)]
         for (name, version) in LinkedLibraries.all + brokers {
-            lines.append(name + String(repeating: " ", count: max(1, 11 - name.count)) + version)
+            lines.append(TextTable.left(name + " ", 11) + version)
         }
         do throws(TextFileError) {
             try SuffixListFile.enable()

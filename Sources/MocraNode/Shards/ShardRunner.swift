@@ -19,7 +19,8 @@ actor ShardRunner {
     /// A successor is ready once a replay of the newest records is this short, or after `passesMax` replays.
     private static let shortPassMs: Int = 1_000
     private static let passesMax: Int = 3
-    private static let backoffMs: ClosedRange<Int> = 250...4_000
+    private static let backoffMsMax: Int = 4_000
+    private static let backoff: RetrySchedule = .exponential(baseMs: 250, maxMs: backoffMsMax)
     /// How often the owner checks the journal and deletes forgotten runs.
     private static let upkeepMs: Int = 30_000
     /// How long snapshots wait for a successor, which would start over if the journal were trimmed under it.
@@ -49,7 +50,7 @@ actor ShardRunner {
     /// The journal lacks its first records, so no successor can catch up before the next snapshot.
     private var isTruncated: Bool = false
     private var retryAt: LoopInstant = .now()
-    private var retryMs: Int = ShardRunner.backoffMs.lowerBound
+    private var failures: Int = 0
     private var wasOwner: Bool = false
     private var wasFollower: Bool = false
     /// Whether this node was about to get the shard.
@@ -268,8 +269,9 @@ actor ShardRunner {
         }
         isDamaged = error.isJournalDamage
         if wasOwner, error.isBrokerOutage { context.probe.suspect(index) }
+        let retryMs: Int = Self.backoff.waitMs(retry: failures, random: 0)
         // An election on the broker fails a few attempts, and is routine.
-        let isSevere = !error.isBrokerOutage || retryMs == Self.backoffMs.upperBound
+        let isSevere = !error.isBrokerOutage || retryMs == Self.backoffMsMax
         if problem != "\(error)" || isSevere && !isProblemSevere, !isStopped {
             context.log.log(
                 level: isSevere ? .error : .warning,
@@ -277,7 +279,7 @@ actor ShardRunner {
         }
         isProblemSevere = isSevere
         (problem, retryAt) = ("\(error)", LoopInstant.now().advanced(byMs: retryMs))
-        retryMs = min(2 * retryMs, Self.backoffMs.upperBound)
+        failures += 1
     }
 
     private func catchUp(_ table: ShardTable, isFollower: Bool) async throws(JournalError) -> ShardJournal {
@@ -363,7 +365,7 @@ actor ShardRunner {
             "shard \(index) is available\(again), after \(ownedAt.milliseconds(to: .now())) ms")
         problem = nil
         isDamaged = false
-        retryMs = Self.backoffMs.lowerBound
+        failures = 0
         snapshotsFrom = LoopInstant.now().advanced(byMs: Self.resumeMs)
         (upkeepAt, isTruncated) = (snapshotsFrom, false)
     }

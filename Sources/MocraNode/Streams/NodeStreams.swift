@@ -43,6 +43,7 @@ struct NodeStreams: Sendable {
     static let idleMs: Int = 60_000
     /// How long a batch waits for a run that is starting or ending.
     private static let waitMs: Int = 5_000
+    private static let backoff: RetrySchedule = .exponential(baseMs: 1, maxMs: 50)
     /// How many of a stream's cancelled runs are searched for a result.
     private static let cancelledRunsMax: Int = 20
     private static let slotReason: String =
@@ -97,7 +98,7 @@ struct NodeStreams: Sendable {
     private func addHere(_ tasks: [StreamTask], to name: Name, reportsRefusals: Bool) async throws -> Receipt
     {
         let deadline = LoopInstant.now().advanced(byMs: Self.waitMs)
-        var (pauseMs, reason) = (1, "its run is still starting or ending")
+        var (retry, reason) = (0, "its run is still starting or ending")
         while .now() < deadline {
             switch await Self.target(name, on: manager) {
             case .running(let id, let engine):
@@ -117,8 +118,8 @@ struct NodeStreams: Sendable {
             case .changing: break
             case .waiting(let cause): reason = cause
             }
-            try await Task.sleep(for: .milliseconds(pauseMs))
-            pauseMs = min(2 * pauseMs, 50)
+            try await Task.sleep(for: .milliseconds(Self.backoff.waitMs(retry: retry, random: 0)))
+            retry += 1
         }
         throw Self.unavailable(reason)
     }

@@ -9,6 +9,7 @@ import Synchronization
 /// its state and result. Only the start of that run goes through Raft.
 struct ShardedStreams: Sendable {
     private static let waitMs: Int = 10_000
+    private static let backoff: RetrySchedule = .exponential(baseMs: 5, maxMs: 200)
     /// The task bytes per round, well below the 16 MiB limit of a call between nodes.
     private static let requestBytesMax: Int = 4 << 20
 
@@ -34,7 +35,7 @@ struct ShardedStreams: Sendable {
         var left = tasks.indices.map {
             (index: $0, shard: TaskKey(id: tasks[$0].id).shard(of: context.count))
         }
-        var (pauseMs, fault) = (5, APIError?.none)
+        var (retry, fault) = (0, APIError?.none)
         while true {
             let run = try await activeRun(name, until: deadline)
             var bytes = 0
@@ -63,8 +64,8 @@ struct ShardedStreams: Sendable {
                 return NodeStreams.Receipt(run: run, verdicts: verdicts, fault: fault)
             }
             guard problem != nil else { continue }
-            try await Task.sleep(for: .milliseconds(pauseMs))
-            pauseMs = min(2 * pauseMs, 200)
+            try await Task.sleep(for: .milliseconds(Self.backoff.waitMs(retry: retry, random: 0)))
+            retry += 1
         }
     }
 

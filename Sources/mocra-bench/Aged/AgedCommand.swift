@@ -1,4 +1,5 @@
 import ArgumentParser
+internal import MocraEngine
 
 struct AgedCommand: Benchmark {
     static let configuration: CommandConfiguration = CommandConfiguration(
@@ -92,9 +93,9 @@ struct AgedCommand: Benchmark {
         let costs = series.map { max(1, $0.median(.cpuUsPerPage) ?? 0) }
         let width = series.map(\.name.count).max() ?? 0
         let bars = zip(series, costs).map { row, cost -> String in
-            let padding = String(repeating: " ", count: width - row.name.count)
+            let name = TextTable.right(row.name, width)
             let bar = String(repeating: "█", count: Int(40 * cost / (costs.max() ?? cost)))
-            return "\(padding)\(row.name) \(bar) \(Display.fixed(cost / costs[0], digits: 2)) ×"
+            return "\(name) \(bar) \(Display.fixed(cost / costs[0], digits: 2)) ×"
         }
         return ["CPU per page:"] + bars
     }

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MocraEngine
 
 /// Numbers, tables and messages for people.
 enum Display {
@@ -35,12 +36,9 @@ enum Display {
 
     /// A Markdown table whose first row is the header.
     static func table(_ rows: [[String]]) -> [String] {
-        let widths = rows[0].indices.map { column in rows.map { $0[column].count }.max() ?? 0 }
-        let rule = widths.map { String(repeating: "-", count: $0) }
-        return ([rows[0], rule] + rows.dropFirst()).map { row in
-            let cells = zip(row, widths).map { $0 + String(repeating: " ", count: $1 - $0.count) }
-            return "| " + cells.joined(separator: " | ") + " |"
-        }
+        var cells: [[String]] = TextTable.aligned(rows)
+        cells.insert(cells[0].map { String(repeating: "-", count: $0.count) }, at: 1)
+        return cells.map { "| " + $0.joined(separator: " | ") + " |" }
     }
 
     /// Writes a line to standard error, so that standard output holds only the result.

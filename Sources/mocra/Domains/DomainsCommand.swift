@@ -95,7 +95,7 @@ struct DomainsCommand: ParsableCommand {
         }
 
         private static func line(_ cells: [String], _ domain: String) -> String {
-            cells.map { String(repeating: " ", count: max(0, 10 - $0.count)) + $0 + "  " }.joined()
+            cells.map { TextTable.right($0, 10) + "  " }.joined()
                 + HumanText.printable(domain)
         }
     }
