@@ -6,7 +6,8 @@ class Listed(SitemapSpider):
 
     name = "listed"
     sitemap_rules = [("/product/", "product")]
-    sitemap_follow = ["products"]
+    # Scrapy 2.20 also applies this to the sitemaps that robots.txt names.
+    sitemap_follow = ["index", "products"]
 
     def __init__(self, site, **arguments):
         super().__init__(**arguments)
