@@ -47,7 +47,9 @@ def test_a_resumed_list_waits_for_a_host_that_has_served_pages(lab):
 
     names, back_at = ["down.test", "up.test"], 0
     web = Web(lab, names, serve)
-    (lab.directory / "list").write_text("".join(web.url(name, f"/{n}\n") for name in names for n in range(8)))
-    web.crawl("--from", "list", "--list", "--state", "state", "--delay", "300", "--max-pages", "6", code=4)
+    # Each host serves six pages first, and five earn it the longer patience.
+    urls = [web.url(name, f"/{n}\n") for name in names for n in range(12)]
+    (lab.directory / "list").write_text("".join(urls))
+    web.crawl("--from", "list", "--list", "--state", "state", "--delay", "300", "--max-pages", "12", code=4)
     back_at = time.monotonic() + 70
-    assert web.resume("--max-pages", "-")["status_classes"] == {"2xx": 16}
+    assert web.resume("--max-pages", "-")["status_classes"] == {"2xx": 24}
