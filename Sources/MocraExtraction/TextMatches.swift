@@ -189,6 +189,13 @@ extension TextPattern {
         return search.isFailed || position == 0 ? text : rest + text[position...]
     }
 
+    /// Whether it matches well-formed UTF-8. A search that takes too long counts as no match.
+    func matches(_ text: Span<UInt8>, faults: ExtractionFaults?) -> Bool {
+        if let matches = TextSearch.matchesAtOnce(compiled, text) { return matches }
+        let bytes = unsafe text.withUnsafeBufferPointer { unsafe Array($0) }
+        return !TextMatches(self, in: [bytes], faults: faults ?? ExtractionFaults()).isEmpty
+    }
+
     package func firstMatch(in text: String, faults: ExtractionFaults = ExtractionFaults()) -> TextMatch? {
         TextMatches(self, in: [Array(text.utf8)], faults: faults).firstMatch
     }

@@ -18,6 +18,16 @@ internal import CPCRE2
     /// The stack's size limit. Its memory is committed on demand.
     private static let stackBytesMax = 64 << 20
 
+    /// A text of up to this size is one window.
+    private static let windowBytesMax = 8 << 10
+    /// The limits of a first attempt. PCRE2 only reads a context, so all threads can share it.
+    private nonisolated(unsafe) static let firstContext: OpaquePointer? = {
+        let context = unsafe pcre2_match_context_create_8(nil)
+        unsafe pcre2_set_heap_limit_8(context, heapKiBMax)
+        unsafe pcre2_set_match_limit_8(context, UInt32(stepsMax))
+        return unsafe context
+    }()
+
     private let pattern: CompiledPattern
     private let text: [UInt8]
     private let data: OpaquePointer
@@ -45,6 +55,19 @@ internal import CPCRE2
         unsafe pcre2_match_data_free_8(data)
         unsafe pcre2_match_context_free_8(context)
         if let stack = unsafe stack { unsafe pcre2_jit_stack_free_8(stack) }
+    }
+
+    /// Whether the pattern matches, if one call of PCRE2 within the first attempt's limits can tell.
+    static func matchesAtOnce(_ pattern: CompiledPattern, _ text: Span<UInt8>) -> Bool? {
+        guard text.count <= windowBytesMax, let context = unsafe firstContext,
+            let data = unsafe pcre2_match_data_create_8(1, nil)
+        else { return nil }
+        defer { unsafe pcre2_match_data_free_8(data) }
+        let result = unsafe text.withUnsafeBufferPointer {
+            unsafe pcre2_match_8(
+                pattern.pointer, $0.baseAddress, $0.count, 0, PCRE2_NO_UTF_CHECK, data, context)
+        }
+        return result >= 0 ? true : result == PCRE2_ERROR_NOMATCH ? false : nil
     }
 
     /// Appends the start and end offsets of the next match and its groups, with `UInt32.max` for a group that
