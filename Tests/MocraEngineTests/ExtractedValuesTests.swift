@@ -178,8 +178,11 @@ struct ExtractedValuesTests {
         ])
     func urlPatterns(_ pattern: String, _ link: String, _ matches: Bool) async throws {
         let url = try WebURL(link, base: try WebURL("http://a.test/"))
-        #expect(URLFilter(include: [pattern], exclude: []).allows(url) == matches)
-        #expect(URLFilter(include: [], exclude: [pattern]).allows(url) != matches)
+        var (including, excluding) = (FrontierConfiguration(), FrontierConfiguration())
+        including.include = [pattern]
+        excluding.exclude = [pattern]
+        #expect(try URLFilter(including).allows(url) == matches)
+        #expect(try URLFilter(excluding).allows(url) != matches)
         let step = "follow = [{ css = 'a', include = ['\(pattern)'] }]"
         #expect(try await parseDeclared(step, "<a href='\(link)'>").requests.count == (matches ? 1 : 0))
     }

@@ -9,6 +9,8 @@ import Testing
 struct VirtualFrontier {
     var machine: FrontierMachine<String>
     var now = LoopInstant(nanoseconds: 1_000_000_000)
+    /// The rules for links, apart from the depth limit.
+    var settings = FrontierConfiguration()
 
     init(_ change: (inout FrontierLimits) -> Void = { _ in }) {
         var limits = FrontierLimits()
@@ -24,8 +26,14 @@ struct VirtualFrontier {
         let url = try WebURL(text)
         var candidate = FrontierCandidate(
             url: url, identity: dontFilter ? nil : url.fingerprint, depth: depth, priority: priority,
-            isInScope: scope.allows(url.host), payload: text)
-        candidate.isLink = depth > 0
+            payload: text)
+        settings.maxDepth = machine.limits.maxDepth
+        let rules = LinkRules(settings, try URLFilter(settings), scopes: [scope])
+        candidate.refusal =
+            rules.verdict(
+                on: Request(url), depth > 0 ? .link : .seed, module: 0, depth: depth, rules.filter.current
+            )
+            .refusal
         return machine.discover(candidate)
     }
 
@@ -247,10 +255,8 @@ struct FrontierMachineTests {
     // MARK: Refusals
 
     @Test func `a URL outside the scope, length or depth limit is filtered with that reason`() throws {
-        var frontier = VirtualFrontier {
-            $0.maxDepth = 2
-            $0.maxURLLength = 40
-        }
+        var frontier = VirtualFrontier { $0.maxDepth = 2 }
+        frontier.settings.maxURLLength = 40
         let scope = CrawlScope([try HostPattern("a.test"), try HostPattern("*.a.test")])
         #expect(try frontier.discover("http://a.test/", scope: scope) == .queued)
         #expect(try frontier.discover("http://x.y.a.test/", scope: scope) == .queued)
@@ -271,6 +277,20 @@ struct FrontierMachineTests {
         #expect(try frontier.discover("http://a.test/x", depth: 2) == .queued)
         #expect(frontier.machine.ledger.discovered == 1)
         #expect(frontier.machine.ledger.filtered == 0)
+        #expect(frontier.machine.ledger.isBalanced)
+    }
+
+    @Test func `a URL that the scope or a pattern refused is queued once a link to it is accepted`() throws {
+        var frontier = VirtualFrontier()
+        frontier.settings.exclude = ["/b"]
+        #expect(
+            try frontier.discover("http://a.test/a", depth: 1, scope: CrawlScope([])) == .filtered(.scope))
+        #expect(try frontier.discover("http://a.test/b", depth: 1) == .filtered(.filter))
+        #expect(try frontier.discover("http://a.test/b", depth: 1) == .duplicate)
+        frontier.settings.exclude = []
+        #expect(try frontier.discover("http://a.test/a", depth: 1) == .queued)
+        #expect(try frontier.discover("http://a.test/b", depth: 1) == .queued)
+        #expect(frontier.machine.skips == [.scope: 0, .filter: 0])
         #expect(frontier.machine.ledger.isBalanced)
     }
 

@@ -63,9 +63,9 @@ struct HostOrderTests {
 
     @Test("include and exclude patterns filter links, but never seed URLs")
     func filter() throws {
-        var frontier = VirtualFrontier {
-            $0.filter = URLFilter(include: [#"/docs/"#, #"\.html$"#], exclude: ["print=1"])
-        }
+        var frontier = VirtualFrontier()
+        frontier.settings.include = [#"/docs/"#, #"\.html$"#]
+        frontier.settings.exclude = ["print=1"]
         #expect(try frontier.discover("http://a.test/") == .queued)
         #expect(try frontier.discover("http://a.test/docs/1", depth: 1) == .queued)
         #expect(try frontier.discover("http://a.test/a.html", depth: 1) == .queued)

@@ -106,7 +106,7 @@ import Testing
         let found = try await crawl(store, apply)
         #expect(found.urls == expected.urls && found.urls.count < urls.count)
         #expect(found.summary.ledger == expected.summary.ledger)
-        #expect(store.hasSmallHosts.withLock({ $0 }) == (rule == "block"))
+        #expect(store.hasSmallHosts.withLock { $0 })
     }
 
     @Test func `reports and repairs of a stopped crawl include its small hosts`() async throws {
@@ -230,7 +230,7 @@ import Testing
 }
 
 /// Fails for good at the first write of a kind.
-private final class WatchedStore: StoreWrapper {
+final class WatchedStore: StoreWrapper {
     enum Moment { case admission, deletion }
 
     let inner: any Store

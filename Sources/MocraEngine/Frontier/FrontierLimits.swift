@@ -4,7 +4,6 @@ struct FrontierLimits: Sendable, Equatable {
     var maxPagesPerHost: Int?
     var maxBytesPerHost: Int?
     var maxTimeMsPerHost: Int?
-    var maxURLLength = 2_048
     /// Whether, among URLs of one priority, those with the smallest depth go first.
     var ordersByDepth = true
     var delayMs = 1_000
@@ -27,7 +26,6 @@ struct FrontierLimits: Sendable, Equatable {
     var guardsTraps = true
     /// Whether a store moves the URLs that `WasteMachine` names behind their host's others.
     var demotesWaste: Bool = false
-    var filter = URLFilter()
     /// The loop's connections, which size the working set; nil schedules all hosts round robin.
     var poolSize: Int?
     var loopShare = LoopShare.whole

@@ -5,8 +5,13 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// Special values in the seen set. Any lower value is the slot of a queued or leased request.
     enum Seen {
         static var settled: UInt32 { .max }
-        /// Refused for its depth. It is admitted if a path within the depth limit is found later.
-        static var tooDeep: UInt32 { .max - 1 }
+        /// A URL that was refused for one of these is admitted if a later link to it is accepted.
+        static var reversible: [SkipReason] { [.depth, .scope, .filter] }
+        static var slotsEnd: UInt32 { .max - 3 }
+
+        static func refused(for reason: SkipReason) -> UInt32 {
+            reversible.firstIndex(of: reason).map { slotsEnd + UInt32($0) } ?? settled
+        }
     }
 
     let limits: FrontierLimits
@@ -64,7 +69,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         sites = SiteMachine(limits)
         self.seenElsewhere = seenElsewhere
         // A store keeps the URLs beyond a budget, so it must get them first.
-        admission = AdmissionRules(limits, domains: seenElsewhere ? nil : domains)
+        admission = AdmissionRules(domains: seenElsewhere ? nil : domains)
         hosts = HostTable(limits, domains: domains, restartedAt: restartedAt)
         robotsQueue = RobotsQueueMachine(
             runningMax: limits.robotsFetchesMax, borrowedMax: limits.robotsBorrowedMax)
@@ -85,13 +90,13 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         return admit(candidate, notBefore)
     }
 
-    /// Whether a URL is known and `depth` is no improvement, so that the caller need not build a candidate.
+    /// Whether a URL is known and this link is no improvement, so that the caller need not build a candidate.
     /// If so, it is counted as a duplicate.
-    mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool {
+    mutating func isKnown(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool {
         guard let place = seen[identity] else { return false }
         switch place {
         case Seen.settled: break
-        case Seen.tooDeep: if depth <= limits.maxDepth ?? .max { return false }
+        case Seen.slotsEnd...: if !isRefused { return false }
         default: if depth < table[table.id(at: place)].depth { return false }
         }
         ledger.duplicates += 1
@@ -119,13 +124,13 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     private mutating func discoverAgain(
         _ candidate: FrontierCandidate<Payload>, _ place: UInt32, _ notBefore: LoopInstant?
     ) -> FrontierAdmission {
-        if place == Seen.tooDeep, candidate.depth <= limits.maxDepth ?? .max {
+        if Seen.slotsEnd..<Seen.settled ~= place, admission.refusal(of: candidate) == nil {
             ledger.filtered -= 1
-            skips[.depth, default: 0] -= 1
+            skips[Seen.reversible[Int(place - Seen.slotsEnd)], default: 0] -= 1
             return admit(candidate, notBefore)
         }
         ledger.duplicates += 1
-        if place < Seen.tooDeep {
+        if place < Seen.slotsEnd {
             let id = table.id(at: place)
             let entry = table[id]
             if !entry.isLeased, entry.starts == 0, candidate.depth < entry.depth {
@@ -161,9 +166,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         _ candidate: FrontierCandidate<Payload>, _ notBefore: LoopInstant?
     ) -> FrontierAdmission {
         if let reason = admission.refusal(of: candidate) {
-            if let identity = candidate.identity {
-                seen[identity] = reason == .depth ? Seen.tooDeep : Seen.settled
-            }
+            if let identity = candidate.identity { seen[identity] = Seen.refused(for: reason) }
             countSkip(reason)
             return .filtered(reason)
         }

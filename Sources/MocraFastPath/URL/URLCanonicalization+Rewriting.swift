@@ -4,6 +4,7 @@
 extension WebURL {
     /// Applies the rules that are also in `rewriting`. Returns `self` if nothing changes.
     func rewritten(_ rules: URLCanonicalization, _ tracking: URLTrackingParameters) -> WebURL {
+        guard mayChange(by: rules) else { return self }
         let source = Array(href.utf8)
         var layout = layout
         var output: [UInt8] = []
@@ -38,6 +39,16 @@ extension WebURL {
         append(Int(self.layout.queryEnd), source.count)
         if output == source { return self }
         return WebURL(href: String(decoding: output, as: UTF8.self), layout: layout)
+    }
+
+    /// Whether the URL has a part that one of the rules concerns. Most links have none.
+    private func mayChange(by rules: URLCanonicalization) -> Bool {
+        if layout.queryEnd > layout.pathEnd, !rules.isDisjoint(with: [.trackingParameters, .queryOrder]) {
+            return true
+        }
+        return rules.contains(.unreserved) && href.utf8.contains(UInt8(ascii: "%"))
+            || rules.contains(.trailingSlash) && layout.pathEnd > layout.pathStart + 1
+                && path.utf8.last == UInt8(ascii: "/")
     }
 
     // MARK: - Needless encoding

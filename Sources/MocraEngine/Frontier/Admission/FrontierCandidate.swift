@@ -23,30 +23,25 @@ struct FrontierCandidate<Payload: Sendable>: Sendable {
     var identity: URLFingerprint?
     var depth: Int
     var priority: Int
-    var isInScope: Bool
+    var role: LinkRole = .seed
+    /// Why the run's rules for links refuse it.
+    var refusal: SkipReason?
     /// Whether robots.txt applies to it, provided that the frontier obeys robots.txt at all.
     var obeysRobots: Bool
-    /// Whether it was found on a page, so that the include and exclude patterns apply.
-    var isLink = false
-    /// Whether it is exempt from the scope, the depth limit and the include patterns, as an asset is.
-    var isUnscoped = false
     var sessionUse = SessionUse.shared
     /// Whether a redirect led to it. Its host's visit then starts at once, instead of waiting for its turn.
     var isRedirect: Bool = false
     /// Whether it was queued before the URL patterns changed, and they now rule it out.
     var isExcluded: Bool = false
-    /// What the patterns say of a URL that has another spelling. Nil if `url` alone decides.
-    var passesPatterns: Bool?
 
     init(
-        url: WebURL, identity: URLFingerprint?, depth: Int, priority: Int, isInScope: Bool = true,
-        obeysRobots: Bool = true, parent: WebURL? = nil, payload: Payload
+        url: WebURL, identity: URLFingerprint?, depth: Int, priority: Int, obeysRobots: Bool = true,
+        parent: WebURL? = nil, payload: Payload
     ) {
         subject = RequestSubject(url, parent: parent, payload)
         self.identity = identity
         self.depth = depth
         self.priority = priority
-        self.isInScope = isInScope
         self.obeysRobots = obeysRobots
     }
 
@@ -58,7 +53,6 @@ struct FrontierCandidate<Payload: Sendable>: Sendable {
         identity = entry.identity
         depth = entry.depth
         priority = entry.priority
-        isInScope = true
         obeysRobots = true
     }
 

@@ -50,9 +50,12 @@ struct OutOfScopeHosts: Sendable, Equatable {
         for (name, count) in counts where old.counts[name] != count { Self.put(name[...], count, &batch) }
     }
 
-    /// Forgets a host that has come into scope.
+    /// Forgets a host that has come into scope. Returns whether it was known.
+    @discardableResult
+    mutating func remove(_ host: Substring) -> Bool { counts.removeValue(forKey: String(host)) != nil }
+
     mutating func remove(_ host: Substring, _ batch: inout StoreBatch) {
-        if counts.removeValue(forKey: String(host)) != nil { batch.delete(.meta, Self.key(host)) }
+        if remove(host) { batch.delete(.meta, Self.key(host)) }
     }
 
     func filter(_ isIncluded: (String) -> Bool) -> OutOfScopeHosts {

@@ -2,7 +2,6 @@ import MocraFastPath
 
 /// A file of URL patterns: one regular expression on each line, and comment lines that start with `#`.
 package struct PatternList: WatchedList {
-    /// Each link is searched for each of them.
     private static let patternsMax: Int = 10_000
     private static let bytesMax: Int = 16 << 20
 
@@ -37,6 +36,7 @@ package struct PatternList: WatchedList {
     }
 
     var isEmpty: Bool { patterns.isEmpty }
+    package var texts: [String] { patterns.patterns.map(\.description) }
 
     /// Nil for an empty line or a comment.
     private static func pattern(in line: ArraySlice<UInt8>) throws(BlockList.Failure) -> TextPattern? {

@@ -1,74 +1,100 @@
 import MocraFastPath
+import Synchronization
 
 /// The patterns of `frontier.include` and `frontier.exclude`, and of their files. Seeds are exempt from them.
-struct URLFilter: Sendable, Equatable {
-    /// A URL must match one of these, unless there are none.
-    private let include: URLPatterns
-    private let exclude: URLPatterns
-    private var includeLists: WatchedLists<PatternList>?
-    private var excludeLists: WatchedLists<PatternList>?
+///
+/// Isolation: any thread.
+final class URLFilter: Sendable {
+    /// What the patterns say of a URL.
+    struct Match: Sendable {
+        /// The first include pattern that it matches.
+        var include: String?
+        /// Whether there are include patterns, and it matches none.
+        var lacksInclude: Bool = false
+        /// The first exclude pattern that it matches.
+        var exclude: String?
 
-    /// A filter that allows every URL.
-    init() { (include, exclude) = (URLPatterns([]), URLPatterns([])) }
-
-    /// The patterns must have passed the configuration's validation.
-    init(include: [String], exclude: [String]) {
-        func compiled(_ text: String) -> TextPattern {
-            do {
-                return try TextPattern(text)
-            } catch {
-                preconditionFailure("a pattern that was not checked: \(error)")
-            }
-        }
-        self.include = URLPatterns(include.map(compiled))
-        self.exclude = URLPatterns(exclude.map(compiled))
+        var isAllowed: Bool { !lacksInclude && exclude == nil }
     }
 
-    /// Also opens the files of `frontier.include_lists` and `frontier.exclude_lists`.
+    /// The patterns that are in force at one time.
+    final class Patterns: Sendable {
+        let include: [URLPatterns]
+        let exclude: [URLPatterns]
+
+        /// Nil without any.
+        fileprivate init?(include: [URLPatterns], exclude: [URLPatterns]) {
+            self.include = include.filter { !$0.isEmpty }
+            self.exclude = exclude.filter { !$0.isEmpty }
+            if self.include.isEmpty, self.exclude.isEmpty { return nil }
+        }
+
+        /// - Parameter spelling: Another spelling of the URL. A pattern may match either.
+        func match(_ url: Span<UInt8>, or spelling: WebURL? = nil, onlyExcludes: Bool = false) -> Match {
+            var match = Match()
+            if !onlyExcludes, !include.isEmpty {
+                match.include = Self.first(of: include, in: url, or: spelling)
+                match.lacksInclude = match.include == nil
+            }
+            if !match.lacksInclude { match.exclude = Self.first(of: exclude, in: url, or: spelling) }
+            return match
+        }
+
+        private static func first(of lists: [URLPatterns], in url: Span<UInt8>, or spelling: WebURL?)
+            -> String?
+        {
+            for list in lists {
+                if let index = list.firstMatch(in: url) { return list.patterns[index].description }
+            }
+            guard let other = spelling?.href else { return nil }
+            return first(of: lists, in: other.utf8.span, or: nil)
+        }
+    }
+
+    private let include: URLPatterns
+    private let exclude: URLPatterns
+    private let includeLists: WatchedLists<PatternList>?
+    private let excludeLists: WatchedLists<PatternList>?
+    /// The patterns without those of the files.
+    private let own: Patterns?
+    private let latest: Mutex<(version: Int, patterns: Patterns?)> = Mutex((-1, nil))
+
+    /// Opens the files of `frontier.include_lists` and `frontier.exclude_lists`. The other patterns must have
+    /// passed the configuration's validation.
     init(_ settings: FrontierConfiguration) throws(BlockList.Failure) {
-        self.init(include: settings.include, exclude: settings.exclude)
+        include = URLPatterns(settings.include.map(TextPattern.init(literal:)))
+        exclude = URLPatterns(settings.exclude.map(TextPattern.init(literal:)))
+        own = Patterns(include: [include], exclude: [exclude])
         includeLists = try WatchedLists(settings.includeLists)
         excludeLists = try WatchedLists(settings.excludeLists)
     }
 
-    var isEmpty: Bool { include.isEmpty && exclude.isEmpty && !hasLists }
+    var isEmpty: Bool { own == nil && !hasLists }
 
     /// Whether its patterns can change during the run.
     var hasLists: Bool { includeLists != nil || excludeLists != nil }
 
     var lists: [WatchedLists<PatternList>] { [includeLists, excludeLists].compactMap(\.self) }
 
-    /// - Parameter spelling: Another spelling of the URL. A pattern may match either.
-    func allows(_ url: WebURL, or spelling: WebURL? = nil, onlyExcludes: Bool = false) -> Bool {
-        allows(onlyExcludes: onlyExcludes) { patterns in
-            patterns.match(url) || spelling.map { patterns.match($0) } == true
-        } == true
-    }
+    /// It grows with each change of a file.
+    var version: Int { (includeLists?.version ?? 0) + (excludeLists?.version ?? 0) }
 
-    /// As `allows`, for the bytes of a URL. Nil if the URL must be parsed.
-    func allows(plain url: Span<UInt8>) -> Bool? {
-        let bytes = unsafe url.withUnsafeBufferPointer { unsafe Array($0) }
-        return allows(onlyExcludes: false) { $0.match(plain: bytes) }
-    }
-
-    static func == (left: URLFilter, right: URLFilter) -> Bool {
-        left.include.patterns.map(\.description) == right.include.patterns.map(\.description)
-            && left.exclude.patterns.map(\.description) == right.exclude.patterns.map(\.description)
-            && left.includeLists === right.includeLists && left.excludeLists === right.excludeLists
-    }
-
-    /// Nil as soon as `match` cannot tell.
-    private func allows(onlyExcludes: Bool, _ match: (URLPatterns) -> Bool?) -> Bool? {
-        func matchesAny(_ own: URLPatterns, _ lists: [PatternList]) -> Bool? {
-            var result: Bool? = own.isEmpty ? false : match(own)
-            for list in lists where result == false { result = match(list.patterns) }
-            return result
+    /// Nil if there is none. With files this takes a lock, so call it once for all links of a page.
+    var current: Patterns? {
+        guard hasLists else { return own }
+        return latest.withLock { latest in
+            if case let version = version, version != latest.version {
+                latest.version = version
+                latest.patterns = Patterns(
+                    include: [include] + (includeLists?.current ?? []).map(\.patterns),
+                    exclude: [exclude] + (excludeLists?.current ?? []).map(\.patterns))
+            }
+            return latest.patterns
         }
-        let included = includeLists?.current ?? []
-        if !onlyExcludes, !include.isEmpty || !included.allSatisfy(\.isEmpty) {
-            let isIncluded = matchesAny(include, included)
-            guard isIncluded == true else { return isIncluded }
-        }
-        return matchesAny(exclude, excludeLists?.current ?? []).map(!)
+    }
+
+    func allows(_ url: WebURL) -> Bool {
+        let href = url.href
+        return current?.match(href.utf8.span).isAllowed ?? true
     }
 }

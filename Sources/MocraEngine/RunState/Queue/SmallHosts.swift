@@ -117,8 +117,10 @@ extension FrontierStore {
 struct StoredURLs: Sendable {
     /// The lowest new key of each host that has frontier rows.
     var firstKeys: [FrontierKey] = []
+    /// The URLs that now have a smaller depth.
+    var shortened: [QueuedURL] = []
     /// Whether the index has gained small hosts.
     var hasSmallHosts: Bool = false
 
-    var isEmpty: Bool { firstKeys.isEmpty && !hasSmallHosts }
+    var isEmpty: Bool { firstKeys.isEmpty && shortened.isEmpty && !hasSmallHosts }
 }

@@ -113,13 +113,15 @@ final class LinkAdmission: @unchecked Sendable {
     private func admit(_ group: Group, toSmall old: SmallHost?, _ batch: inout StoreBatch) throws(StoreError)
         -> Bool
     {
-        guard !group.hasRefusals, frontier.maxDepth == nil, frontier.absent.isEmpty,
-            let index = frontier.index
-        else { return false }
+        guard !group.hasRefusals, frontier.absent.isEmpty, let index = frontier.index else { return false }
         var small = old ?? SmallHost(key: group.host, name: String(group.url.host), domain: group.domain)
         for position in group.entries {
             let (row, link) = link(at: position)
-            if small.links.contains(where: { $0.head.identity == link.identity }) { continue }
+            if let known = small.links.first(where: { $0.head.identity == link.identity }) {
+                // Only an expanded host can take a shorter path.
+                if frontier.maxDepth != nil, row.head.depth < known.head.depth { return false }
+                continue
+            }
             guard small.links.count < SmallHost.linksMax else { return false }
             var head = row.head
             head.identity = link.identity
@@ -205,7 +207,8 @@ final class LinkAdmission: @unchecked Sendable {
         // This fails for a step that is no longer registered. Its URL then keeps its state.
         guard let candidate = try? frontier.modules.link(try row.row(of: link)) else { return }
         let admission = try frontier.admit([(candidate, nil)], parentLog: row.head.parentLog, &batch)
-        frontier.unannounced.firstKeys += admission.queued.map(\.key)
+        frontier.unannounced.firstKeys += admission.queued.filter { !$0.isMoved }.map(\.key)
+        frontier.unannounced.shortened += admission.queued.filter(\.isMoved)
         countedLinks += 1
     }
 

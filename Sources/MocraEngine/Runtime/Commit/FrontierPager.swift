@@ -16,7 +16,7 @@ struct FrontierPager {
     private let politeness: RunPoliteness
     private let ownership: RequestOwnership
     /// Set if the queue may have URLs from before the current URL patterns.
-    private let exclusions: (builder: CandidateBuilder, rules: AdmissionRules)?
+    private let exclusions: CandidateBuilder?
     private var windows: FrontierWindowMachine
     /// What to read next, once no query is in flight.
     private var query = FrontierReader.Query()
@@ -34,10 +34,10 @@ struct FrontierPager {
         errorWatch = context.errorWatch
         politeness = context.politeness
         ownership = context.urlRules.ownership
-        let limits = context.limits.frontier
+        let filter = context.plan.filter
         exclusions =
-            limits.filter.isEmpty || context.politeness.restartedAt == nil && !limits.filter.hasLists
-            ? nil : (CandidateBuilder(context, filtersOnlyLane: nil), AdmissionRules(limits, domains: nil))
+            filter.isEmpty || context.politeness.restartedAt == nil && !filter.hasLists
+            ? nil : CandidateBuilder(context, filtersOnlyLane: nil)
         windows = FrontierWindowMachine(
             budget: context.limits.bufferedURLsMax, laneCount: context.limits.laneCount)
     }
@@ -97,6 +97,7 @@ struct FrontierPager {
 
     mutating func stored(_ urls: StoredURLs, _ frontier: inout LaneFrontier) {
         if urls.hasSmallHosts { windows.resume([]) }
+        committed(urls.shortened, &frontier)
         read(urls.firstKeys.flatMap { windows.stored(from: $0) }, &frontier)
     }
 
@@ -211,10 +212,7 @@ struct FrontierPager {
             notBefore = notBefore.map { min($0, LoopInstant.now().advanced(byMs: RetryAfter.waitMsMax)) }
         }
         var candidate = row.candidate
-        if let (builder, rules) = exclusions {
-            candidate.isExcluded = rules.excludes(
-                builder.candidate(candidate.payload, depth: candidate.depth))
-        }
+        candidate.isExcluded = exclusions?.isExcluded(candidate.payload, depth: candidate.depth) ?? false
         // An excluded URL must not cause a request for robots.txt either.
         candidate.obeysRobots = !candidate.isExcluded && politeness.obeysRobots(candidate.payload)
         candidate.isRedirect = candidate.payload.isRedirect

@@ -104,7 +104,10 @@ final class InMemoryCommitPath: CommitPath {
         }
         for candidate in candidates {
             let notBefore = candidate.payload.request.notBefore?.futureLoopInstant
+            let outOfScope = queue.frontier.skips[.scope]
             switch queue.frontier.discover(candidate, notBefore: notBefore) {
+            case .queued where queue.frontier.skips[.scope] != outOfScope:
+                statistics.outOfScope.remove(candidate.url.host)
             case .queued, .duplicate: break
             case .filtered(let reason): count(candidate, filtered: reason)
             }
@@ -133,7 +136,7 @@ final class InMemoryCommitPath: CommitPath {
     private func count(_ candidate: FrontierCandidate<PendingRequest>, filtered reason: SkipReason) {
         if reason == .scope { statistics.outOfScope.count(candidate.url.host) }
         if reason == .urlTooLong {
-            let limit = context.limits.frontier.maxURLLength
+            let limit = context.urlRules.links.maxURLLength
             statistics.warn(.urlTooLong(candidate.url, parent: candidate.payload.parent, limit: limit))
         }
         if candidate.payload.isStart { statistics.note(seed: candidate, filtered: reason) }

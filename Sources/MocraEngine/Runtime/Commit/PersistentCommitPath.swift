@@ -153,9 +153,7 @@ final class PersistentCommitPath: CommitPath {
         if let plain = candidates.plain {
             commit.plain = (plain, queue.frontier.admission.refusal(of: plain.template))
         }
-        commit.excluded = candidates.excluded.map {
-            ($0, queue.frontier.admission.refusal(of: $0.template) ?? .filter)
-        }
+        commit.excluded = candidates.excluded.map { ($0, .filter) }
         commit.outside = candidates.outside?.drafts ?? []
         if page.next == nil { commit.alias = context.urlRules.ownership.plainIdentity(of: entry.payload) }
         if context.lifeCycle.gathersCommits(

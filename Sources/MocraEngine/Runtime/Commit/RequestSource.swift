@@ -48,6 +48,8 @@ struct FoundRequests {
     var excluded: PlainLinks?
     /// Takes the links that may wait for a batch.
     var outside: OutsideLinks?
+    /// The URL patterns that judge these requests.
+    var patterns: URLFilter.Patterns?
     /// The number of duplicates that were dropped.
     var known = 0
     /// The links to other hosts, duplicates included, if domains have weights.

@@ -24,7 +24,7 @@ final class StoredQueue {
         self.durable = durable
         self.lane = lane
         pager = FrontierPager(durable, lane: lane, context)
-        hosts = HostRecords(durable, context.politeness, mirrors: context.urlRules.mirrors)
+        hosts = HostRecords(durable, context.politeness, mirrors: context.urlRules.links.mirrors)
         submitted = SubmittedURLs(context.limits)
         holdsHosts = context.plan.holdsHosts
     }
@@ -85,6 +85,19 @@ final class StoredQueue {
         supply = !isAmple || context.isPaused ? .short : isOverfull ? .overfull : .ample
     }
 
+    /// Gives a page that was just leased the depth and the parent of a shorter path that waits for its batch.
+    func takeShorterPath(to id: RequestID, _ frontier: inout LaneFrontier) {
+        guard frontier.limits.maxDepth != nil, case let entry = frontier.entry(id),
+            let identity = entry.identity, let row = durable.sieve.row(for: identity, below: entry.depth),
+            let parent = try? row.row(of: row.links[0]).parent
+        else { return }
+        var page = entry.payload
+        page.parent = parent
+        page.place?.parentLog = row.head.parentLog
+        frontier.table[id].subject = RequestSubject(entry.url, parent: parent, page)
+        frontier.table[id].depth = row.head.depth
+    }
+
     /// The frontier dropped a request whose priority it has lowered. It is queued again with that.
     func demote(_ entry: RequestEntry<PendingRequest>, _ frontier: inout LaneFrontier) {
         durable.requeues.move(FrontierCandidate(entry))
@@ -124,8 +137,6 @@ final class StoredQueue {
 
     /// Queues the lane's URLs that were deferred for this reason, if it no longer applies to them.
     func requeueDeferred(_ reason: DeferredURLs.Reason, of domain: String?, under rules: HostRules) {
-        // A link that the earlier patterns refused must reach the store again.
-        if reason == .excluded { submitted = SubmittedURLs(context.limits) }
         let requeue = DeferredRequeue(
             reason: reason, domain: domain, durable: durable, lane: lane, laneCount: context.limits.laneCount)
         let check = holdRules(rules).check

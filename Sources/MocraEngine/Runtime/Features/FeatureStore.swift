@@ -74,8 +74,14 @@ struct FeatureStore: Sendable {
 
     /// Visits the queued URLs until `visit` returns false.
     func forEachQueued(_ visit: (FrontierRow) -> Bool) throws {
+        var wantsMore = true
         try QueueReport(frontier: durable.frontier).scan(nil, 0...UInt64.max) { _, value throws(RowError) in
-            visit(try FrontierRow(value))
+            wantsMore = visit(try FrontierRow(value))
+            return wantsMore
+        }
+        guard wantsMore, durable.frontier.seen.layout == .indexed else { return }
+        try SmallHosts.forEach(in: durable.frontier.store) { small in
+            try small.links.indices.allSatisfy { visit(try small.row(at: $0)) }
         }
     }
 }

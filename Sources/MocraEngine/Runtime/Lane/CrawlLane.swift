@@ -251,6 +251,7 @@ import MocraFastPath
             await reachability.lookUp(url, host: host)
             return pump()
         case .page(let id, let turn):
+            queue.stored?.takeShorterPath(to: id, &queue.frontier)
             page = attempt(id)
             verdict = await helpers.pages.crawl(page, at: turn)
         case .fail(let id, let failure, let wasTried):

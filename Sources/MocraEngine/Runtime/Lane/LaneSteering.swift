@@ -43,12 +43,12 @@ struct LaneSteering {
         let builder = CandidateBuilder(context, filtersOnlyLane: lane)
         for id in frontier.table.ids {
             let entry = frontier.table[id]
-            let candidate = builder.candidate(entry.payload, depth: entry.depth)
             // An entry that was loaded as excluded is exempt from robots.txt, so it must return by the store.
             let isExempt =
-                candidate.obeysRobots && !frontier.hosts[entry.host].origins[entry.origin].obeysRobots
-            let isExcluded = entry.isExcluded && isExempt || frontier.admission.excludes(candidate)
-            frontier.table[id].isExcluded = isExcluded
+                context.politeness.obeysRobots(entry.payload)
+                && !frontier.hosts[entry.host].origins[entry.origin].obeysRobots
+            frontier.table[id].isExcluded =
+                entry.isExcluded && isExempt || builder.isExcluded(entry.payload, depth: entry.depth)
         }
         queue?.requeueDeferred(.excluded, of: nil, under: frontier.hosts.rules)
     }

@@ -51,7 +51,9 @@ struct RedirectRules: Sendable {
 
     /// Extends the scope to the target of a seed's redirect. The row is written before the page's commit.
     func followSeed(_ seed: WebURL, to target: WebURL, on page: WebURL, module: Int) {
-        guard let row = context.urlRules.seedScope?.follow(seed, to: target, module: module) else { return }
+        guard let row = context.urlRules.links.seedScope?.follow(seed, to: target, module: module) else {
+            return
+        }
         context.storage.putMeta(row.key, row.value, host: page.host)
     }
 }

@@ -28,7 +28,7 @@ final class ListWatch: Sendable {
                     record()
                     for lane in lanes { lane.post(.blockLists(blocks.current)) }
                 }
-                if case let latest = patterns.reduce(0, { $0 + $1.version }), latest != patternsVersion {
+                if case let latest = plan.filter.version, latest != patternsVersion {
                     patternsVersion = latest
                     record()
                     for lane in lanes { lane.post(.patternsChanged) }

@@ -65,7 +65,7 @@ final class RunContext: Sendable {
         self.politeness = politeness
         let defaultOverrides = ListRetries.overrides(modules, configuration)
         limits = RunLimits(
-            configuration, laneCount: laneCount, lifeCycle, filter: plan.filter,
+            configuration, laneCount: laneCount, lifeCycle,
             obeysRobots: modules.indices.contains(where: politeness.obeysRobots),
             failsHostsEarly: !defaultOverrides.isEmpty,
             demotesWaste: !plan.isStanding && modules.allSatisfy(\.followsAllLinks),
@@ -115,11 +115,7 @@ final class RunContext: Sendable {
 
     /// Whether a module's hosts and the operator's URL patterns include the URL.
     func isInScope(_ url: WebURL, module: Int, isSeed: Bool) -> Bool {
-        let filter = limits.frontier.filter
-        return
-            (modules[module].scope.allows(url.host)
-            || urlRules.seedScope?.allows(url, module: module) == true)
-            && (isSeed || filter.isEmpty || filter.allows(url))
+        urlRules.links.hasInScope(url, module: module) && (isSeed || urlRules.links.filter.allows(url))
     }
 
     /// Whether lanes must start no new work for now.

@@ -18,8 +18,7 @@ final class RunLimits: Sendable {
 
     init(
         _ configuration: EngineConfiguration, laneCount: Int, _ lifeCycle: any RunLifeCycle,
-        filter: URLFilter, obeysRobots: Bool,
-        failsHostsEarly: Bool = false, demotesWaste: Bool = false, isStanding: Bool = false
+        obeysRobots: Bool, failsHostsEarly: Bool = false, demotesWaste: Bool = false, isStanding: Bool = false
     ) {
         let (loops, share) = lifeCycle.loops(laneCount: laneCount, configuration)
         let resources = configuration.resources(loops: loops)
@@ -34,7 +33,7 @@ final class RunLimits: Sendable {
         frontier = FrontierLimits(
             maxDepth: limits.maxDepth, maxPagesPerHost: limits.maxPagesPerHost,
             maxBytesPerHost: limits.maxBytesPerHost, maxTimeMsPerHost: limits.maxTimeMsPerHost,
-            maxURLLength: limits.maxURLLength, ordersByDepth: limits.strategy == .breadth,
+            ordersByDepth: limits.strategy == .breadth,
             delayMs: politeness.delayMs, perHostConcurrency: politeness.perHostConcurrency,
             crawlDelayMaxMs: politeness.crawlDelayMaxMs, adaptsDelay: politeness.adaptive,
             obeysRobots: obeysRobots, robotsTtlMs: politeness.robotsTtlMs,
@@ -43,7 +42,7 @@ final class RunLimits: Sendable {
             robotsTimeoutMs: min(RobotsQueueMachine.timeoutMs, configuration.download.fetch.timeoutMs),
             // With a depth limit, the order decides which pages are within it.
             guardsTraps: limits.trapGuard, demotesWaste: demotesWaste && limits.maxDepth == nil,
-            filter: filter, poolSize: poolSize, loopShare: share,
+            poolSize: poolSize, loopShare: share,
             hasOwnBackoff: configuration.policy.overrides.contains { $0.backoff != nil })
         moduleTimeoutMs = configuration.crawler.moduleTurnMs
         bufferedURLsMax = memoryBytes / RunContext.heldBytes / laneCount

@@ -117,7 +117,8 @@ extension RunContext {
     /// extends the scope only in its own shard.
     func isInExtendedScope(_ link: FrontierStore.Found) -> Bool {
         link.refusal == .scope
-            && urlRules.seedScope?.allows(link.candidate.url, module: link.candidate.payload.moduleIndex)
+            && urlRules.links.seedScope?.allows(
+                link.candidate.url, module: link.candidate.payload.moduleIndex)
                 == true
     }
 }

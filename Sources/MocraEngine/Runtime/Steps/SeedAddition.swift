@@ -9,7 +9,7 @@ struct SeedAddition {
 
     /// As `Engine.add(_:indexes:)`.
     func add(_ file: SeedFile, indexes: [SeedIndex]) async throws -> Bool {
-        guard let durable = context.durable, let scope = context.urlRules.seedScope,
+        guard let durable = context.durable, let scope = context.urlRules.links.seedScope,
             let hold = RunHold(fromOutside: context.coordinator)
         else { return false }
         defer { hold.release() }

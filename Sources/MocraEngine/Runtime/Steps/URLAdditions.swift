@@ -4,15 +4,6 @@ import MocraFastPath
 ///
 /// Isolation: the lane that owns it.
 final class URLAdditions {
-    /// Leaves all duplicates to the store, except those within a batch.
-    private struct BatchFilter: SeenFilter {
-        private var identities: Set<URLFingerprint> = []
-
-        mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool {
-            !identities.insert(identity).inserted
-        }
-    }
-
     private let context: RunContext
     private let queue: LaneQueue
     private let statistics: LaneStatistics
@@ -64,9 +55,9 @@ final class URLAdditions {
 
     /// Returns false if the store has failed, which ends the run.
     func admit(seeds requests: [Request], to durable: DurableRun) async -> Bool {
-        var filter = BatchFilter()
+        var listed = ListedURLs()
         let candidates = CandidateBuilder(context, filtersOnlyLane: nil)
-            .candidates(requests, from: RequestSource(module: 0, node: 0), nil, seen: &filter)
+            .candidates(requests, from: RequestSource(module: 0, node: 0), nil, seen: &listed)
         do throws(StoreError) {
             let admission = try await durable.requeues.add(
                 queue.frontier.admission.withRefusals(candidates.found), known: candidates.known,

@@ -19,7 +19,7 @@ final class PageValueStage: Feature, ResponseStage {
         guard context.modules[attempt.module].mergesMirrors, context.limits.frontier.maxDepth != 0,
             attempt.participant == nil, response.bodyBytes < ParserPool.bodyBytesMin, response.isHTML
         else { return .next }
-        if let (mirror, original, verdict) = context.urlRules.mirrors?.compare(response) {
+        if let (mirror, original, verdict) = context.urlRules.links.mirrors?.compare(response) {
             let row = StoredSite.row(verdict, of: attempt.url.host)
             attempt.changes.append { batch, _ in batch.put(.meta, row.key, row.value) }
             attempt.services.count { $0.warn(.mirror(mirror, of: original)) }

@@ -6,7 +6,7 @@ final class OneHopStage: Feature, SendStage, VerdictStage {
     private let context: FeatureContext
 
     init?(_ context: FeatureContext) {
-        guard context.urlRules.takesOneHop else { return nil }
+        guard context.urlRules.links.takesOneHop else { return nil }
         self.context = context
     }
 

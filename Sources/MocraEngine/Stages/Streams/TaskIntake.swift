@@ -34,14 +34,13 @@ struct TaskIntake: Sendable {
         // Checked early too, so that a flood costs the store thread nothing.
         if let receipt = refusalWhenFull(hosts: nil) { return receipt }
         let builder = context.makeCandidateBuilder()
-        let rules = AdmissionRules(context.limits.frontier, domains: nil)
         var verdicts = [TaskVerdict](repeating: .duplicate, count: tasks.count)
         var valid: [(index: Int, tag: TaskTag, candidate: QueueCandidate)] = []
         var refused: [(tag: TaskTag, reason: String)] = []
         for (index, task) in tasks.enumerated() {
             let tag = TaskTag(id: task.id, metaJSON: task.metaJSON)
             do throws(TaskError) {
-                valid.append((index, tag, try candidate(for: task, tag, builder, rules)))
+                valid.append((index, tag, try candidate(for: task, tag, builder)))
             } catch {
                 verdicts[index] = .refused(error.description)
                 if reportsRefusals { refused.append((tag, error.description)) }
@@ -83,7 +82,7 @@ struct TaskIntake: Sendable {
     }
 
     private func candidate(
-        for task: StreamTask, _ tag: TaskTag, _ builder: CandidateBuilder, _ rules: AdmissionRules
+        for task: StreamTask, _ tag: TaskTag, _ builder: CandidateBuilder
     ) throws(TaskError) -> QueueCandidate {
         if let problem = task.problem { throw TaskError(problem) }
         guard StreamTask.priorities ~= task.priority else {
@@ -113,7 +112,7 @@ struct TaskIntake: Sendable {
             throw TaskError(
                 "the host \(candidate.url.host) is outside the module's scope: add it to the module's hosts")
         }
-        guard rules.refusal(of: candidate) == nil else {
+        guard candidate.refusal == nil else {
             throw TaskError("url is longer than frontier.max_url_length")
         }
         return candidate
@@ -134,7 +133,7 @@ struct TaskIntake: Sendable {
 }
 
 private struct NothingSeen: SeenFilter {
-    func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool { false }
+    func isKnown(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool { false }
 }
 
 extension CrawlWarning {

@@ -83,7 +83,7 @@ final class TaskPageCommit: CommitParticipant, @unchecked Sendable {
                 candidate.identity =
                     candidate.identity ?? key.hash.mixed(with: .init(high: number, low: UInt64(index)))
                 // Any request that is unscoped and no link carries an item.
-                report.links.append((candidate, isNext || candidate.isUnscoped && !candidate.isLink))
+                report.links.append((candidate, isNext || candidate.role == .carrier))
                 continue
             }
             candidate.identity = nil

@@ -146,7 +146,7 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
 
     /// Whether a task stays on its own site. Its URL may redirect anywhere.
     func isInScope(_ link: QueueCandidate, home: String) -> Bool {
-        guard let sharedHosts, !link.isUnscoped, !link.payload.isStart else { return true }
+        guard let sharedHosts, link.role.keepsToScope, !link.payload.isStart else { return true }
         let host = link.url.host
         return host == home || host == "www." + home || "www." + host == home || sharedHosts.contains(host)
     }

@@ -1,17 +1,9 @@
 import MocraFastPath
 
-/// Tells a `CandidateBuilder` which URLs it can drop as duplicates.
-protocol SeenFilter {
-    /// Whether the URL was found before, and `depth` is no improvement that matters.
-    mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool
-}
-
-extension FrontierMachine: SeenFilter {}
-
 /// Turns a module's requests and links into frontier candidates: canonical, with step, scope and priority,
 /// and without known duplicates.
 final class CandidateBuilder: Sendable {
-    /// Plain links that the URL patterns treat alike.
+    /// Plain links that have the same verdict.
     private struct PlainGroup {
         var links: [PlainLinks.Link] = []
         /// The index of the first among the page's links.
@@ -27,30 +19,25 @@ final class CandidateBuilder: Sendable {
     }
 
     private let modules: [CompiledModule]
-    private let rules: URLRules
+    private let urlRules: URLRules
+    private let rules: LinkRules
     private let politeness: RunPoliteness
     private let filteredLane: Int?
     private let laneCount: Int
     private let defaultPriority: (@Sendable (PendingRequest) -> Int)?
-    /// The longest URL that stays bytes in `PlainLinks`; 0 if none does.
-    private let plainLengthMax: Int
-    private let filter: URLFilter?
-    private let maxDepth: Int
+    private let keepsBytes: Bool
 
     /// - Parameter filteredLane: The lane whose hosts the seen filter knows. Nil if it knows all hosts, as
-    ///   that of a store does. The store then deduplicates a page's plain links itself.
+    ///   that of a store does.
     init(_ context: RunContext, filtersOnlyLane filteredLane: Int?) {
         modules = context.modules
-        rules = context.urlRules
+        urlRules = context.urlRules
+        rules = context.urlRules.links
         politeness = context.politeness
         self.filteredLane = filteredLane
         laneCount = context.limits.laneCount
         defaultPriority = context.defaultPriority.callback
-        let limits = context.limits.frontier
-        filter = limits.filter.isEmpty ? nil : limits.filter
-        maxDepth = limits.maxDepth ?? .max
-        // Priorities need a parsed URL.
-        plainLengthMax = filteredLane == nil && defaultPriority == nil ? limits.maxURLLength : 0
+        keepsBytes = LinkShortcuts(context).arePossible
     }
 
     /// The candidates for a page's requests and links.
@@ -68,7 +55,7 @@ final class CandidateBuilder: Sendable {
         _ requests: [Request], from source: RequestSource, _ lineages: RequestLineages?,
         outside: OutsideLinks? = nil, seen: inout some SeenFilter
     ) -> FoundRequests {
-        var result = FoundRequests(outside: outside)
+        var result = FoundRequests(outside: outside, patterns: rules.filter.current)
         var lineages = lineages
         let nodeIndices = modules[source.module].nodeIndices
         for (index, request) in requests.enumerated() {
@@ -82,7 +69,7 @@ final class CandidateBuilder: Sendable {
             }
             var pending = pending(request, node: node, from: source)
             if let input = source.input {
-                rules.ownership.assign(
+                urlRules.ownership.assign(
                     &pending.request, toInput: input, laps: source.laps, module: source.module)
             }
             if request.dontFilter {
@@ -97,27 +84,41 @@ final class CandidateBuilder: Sendable {
 
     /// The candidate for a request that is not canonicalized further, such as a redirect target.
     func candidate(_ pending: PendingRequest, depth: Int) -> FrontierCandidate<PendingRequest> {
-        let isInScope = isInScope(pending.request.url, module: pending.moduleIndex)
-        return candidate(pending, identity(of: pending), depth: depth, isInScope)
+        var (pending, depth) = (pending, depth)
+        let identity = identity(of: pending)
+        if identity != nil, let seed = streamedSeed(for: pending) { (pending, depth) = (seed, 0) }
+        return candidate(pending, identity, depth: depth, verdict(on: pending, depth, rules.filter.current))
     }
 
-    /// Adds a page's links to `result`. Most links are duplicates, so plain references are deduplicated
-    /// without being parsed.
+    /// Whether the current URL patterns rule out a request that is already queued.
+    func isExcluded(_ pending: borrowing PendingRequest, depth: Int) -> Bool {
+        guard let patterns = rules.filter.current else { return false }
+        let (url, spelling) = (pending.request.url, pending.request.spelling)
+        // A queued request stays so, even if the scope or the depth limit would now refuse it.
+        let role = rules.verdict(onHostOf: url, role(of: pending), module: pending.moduleIndex, depth: depth)
+            .role
+        let href = url.href
+        let verdict = rules.verdict(
+            on: href.utf8.span, or: spelling == nil ? nil : pending.request.sentURL,
+            after: LinkRules.Verdict(role: role), patterns)
+        return verdict.refusal == .filter && streamedSeed(for: copy pending) == nil
+    }
+
+    /// Adds a page's links to `result`. Most links are duplicates, so plain references are judged and
+    /// deduplicated without being parsed.
     private func add(
         _ links: PageLinks, from source: RequestSource, to result: inout FoundRequests,
         _ seen: inout some SeenFilter
     ) {
-        let namespace = rules.ownership.namespace(module: source.module, node: source.node)
+        let module = modules[source.module]
+        let namespace = urlRules.ownership.namespace(module: source.module, node: source.node)
         let isBaseFiltered = isFiltered(links.base)
-        let isBaseInScope = isInScope(links.base, module: source.module)
-        let areAlike = filter == nil || modules[source.module].hasOrdinaryLinks(step: source.node)
-        let lengthMax = areAlike && links.base.host == source.parent?.host ? plainLengthMax : 0
-        let seeds = modules[source.module].scope.seedIndex
-        let keepsPlain =
-            rules.canonicalization == .default && rules.mirrors?.original(of: links.base) == nil
-            && links.base.foldingSpelling == links.base
-            && (rules.droppedParameters == nil || links.base.query == nil)
-        let (urls, ends) = keepsPlain ? links.plainURLs() : ([], [])
+        let staysBytes = keepsBytes && links.base.host == source.parent?.host
+        let host = rules.verdict(
+            onHostOf: links.base, module.linkRole(step: source.node, isFromPage: true), module: source.module,
+            depth: source.depth)
+        let (seeds, patterns) = (module.scope.seedIndex, result.patterns)
+        let (urls, ends) = rules.keepsPlainLinks(of: links.base) ? links.plainURLs() : ([], [])
         var allowed = PlainGroup()
         var excluded = PlainGroup()
         var end: UInt32 = 0
@@ -126,60 +127,64 @@ final class CandidateBuilder: Sendable {
                 result.known += 1
                 continue
             }
-            guard !ends.isEmpty, ends[index] > end else {
+            let start = exchange(&end, with: ends.isEmpty ? 0 : ends[index])
+            let url = urls.span.extracting(Int(start)..<Int(end))
+            guard end > start, rules.keepsPlain(url), seeds?.contains(href: url) != true else {
                 let pending = pending(Request(links[index].url), node: source.node, from: source)
                 add(pending, depth: source.depth, to: &result, &seen)
                 continue
             }
-            let start = exchange(&end, with: ends[index])
-            let url = urls.span.extracting(Int(start)..<Int(end))
             let identity = Request.identity(ofGet: URLFingerprint(url), namespace: namespace)
             let link = PlainLinks.Link(
                 identity: identity, start: start, end: end, position: result.found.count)
-            let staysBytes = url.count <= lengthMax && seeds?.contains(href: url) != true
-            if staysBytes, filter == nil {
+            let verdict = rules.verdict(on: url, after: host, patterns)
+            if staysBytes, verdict.refusal == host.refusal {
                 allowed.append(link, at: index, of: links.count)
-            } else if isBaseFiltered, seen.isKnown(identity, depth: source.depth) {
-                // This is cheaper than a search for the patterns.
+            } else if staysBytes, verdict.refusal == .filter {
+                excluded.append(link, at: index, of: links.count)
+            } else if isBaseFiltered,
+                seen.isKnown(identity, depth: source.depth, isRefused: verdict.refusal != nil)
+            {
                 result.known += 1
-            } else if staysBytes, let isAllowed = filter?.allows(plain: url) {
-                if isAllowed {
-                    allowed.append(link, at: index, of: links.count)
-                } else {
-                    excluded.append(link, at: index, of: links.count)
-                }
             } else {
                 let pending = pending(Request(links.target(at: index)), node: source.node, from: source)
-                result.found.append(candidate(pending, identity, depth: source.depth, isBaseInScope))
+                result.found.append(candidate(pending, identity, depth: source.depth, verdict))
             }
         }
-        func plainLinks(_ group: PlainGroup) -> PlainLinks? {
+        func plainLinks(_ group: PlainGroup, _ verdict: LinkRules.Verdict) -> PlainLinks? {
             guard let identity = group.links.first?.identity else { return nil }
             let pending = pending(Request(links.target(at: group.first)), node: source.node, from: source)
-            let template = candidate(pending, identity, depth: source.depth, isBaseInScope)
+            let template = candidate(pending, identity, depth: source.depth, verdict)
             return PlainLinks(template: template, urls: urls, links: group.links)
         }
-        result.plain = plainLinks(allowed)
-        result.excluded = plainLinks(excluded)
+        result.plain = plainLinks(allowed, host)
+        result.excluded = plainLinks(excluded, LinkRules.Verdict(role: host.role, refusal: .filter))
     }
 
     private func add(
-        _ pending: PendingRequest, depth: Int, to result: inout FoundRequests, _ seen: inout some SeenFilter
+        _ link: consuming PendingRequest, depth: Int, to result: inout FoundRequests,
+        _ seen: inout some SeenFilter
     ) {
+        var (pending, depth) = (link, depth)
         let (identity, url) = (identity(of: pending), pending.request.url)
-        if let outside = result.outside, let identity, !isStreamedSeed(pending) {
-            let outcome = outside.add(pending, identity, depth: depth, &seen) {
-                isInScope(url, module: pending.moduleIndex)
-            }
+        let isOutbound = politeness.weights != nil && url.host != pending.parent?.host
+        if identity != nil, let seed = streamedSeed(for: pending) { (pending, depth) = (seed, 0) }
+        let verdict = verdict(on: pending, depth, result.patterns)
+        // Only the link's own shard knows whether a seed's redirect has brought its host into scope.
+        let mayBeDropped =
+            verdict.refusal != .scope || !urlRules.mayBeInOtherScope(url, foundOn: pending.parent)
+        if let outside = result.outside, let identity, mayBeDropped {
+            let outcome = outside.add(pending, identity, depth: depth, verdict.refusal, &seen)
             if outcome == .isDuplicate { result.known += 1 }
             guard outcome == .isAdmittedNow else { return }
         }
-        if politeness.weights != nil, url.host != pending.parent?.host { result.outbound.append(url) }
-        if let identity, isFiltered(url), seen.isKnown(identity, depth: depth) {
+        if isOutbound { result.outbound.append(url) }
+        if let identity, mayBeDropped, isFiltered(url),
+            seen.isKnown(identity, depth: depth, isRefused: verdict.refusal != nil)
+        {
             result.known += 1
         } else {
-            let isInScope = isInScope(url, module: pending.moduleIndex)
-            result.found.append(candidate(pending, identity, depth: depth, isInScope))
+            result.found.append(candidate(pending, identity, depth: depth, verdict))
         }
     }
 
@@ -190,16 +195,14 @@ final class CandidateBuilder: Sendable {
     private func pending(_ request: Request, node: Int, from source: RequestSource) -> PendingRequest {
         var request = request
         let route = request.url.route
-        if let dropped = rules.droppedParameters, isLink(request, node: node, from: source) {
-            request.url = request.url.canonicalized(.trackingParameters, tracking: dropped)
-        }
-        request.normalizeURL(rules.canonicalization)
-        if source.parent != nil, let original = rules.mirrors?.original(of: request.url),
-            request.isSafe, !request.headers.contains(where: { Redirects.isBoundToOrigin($0.name) })
+        if let shorter = rules.droppingParameters(of: request.url), isLink(request, node: node, from: source)
         {
-            request.url = original
+            request.url = shorter
         }
-        if route != nil, rules.keepsRoutes, rules.renders(request, in: modules[source.module].nodes[node]) {
+        rules.normalize(&request, isFromPage: source.parent != nil)
+        if route != nil, urlRules.keepsRoutes,
+            urlRules.renders(request, in: modules[source.module].nodes[node])
+        {
             request.url = request.url.withRoute(route)
         }
         var pending = PendingRequest(
@@ -211,69 +214,55 @@ final class CandidateBuilder: Sendable {
     /// Whether it is an ordinary link of a page, and not a seed, a form, a next page, a sitemap or an asset.
     private func isLink(_ request: Request, node: Int, from source: RequestSource) -> Bool {
         source.parent != nil && source.input == nil && request.work == nil && request.method == "GET"
-            && !request.dontFilter && request.url.query != nil
-            && modules[source.module].hasOrdinaryLinks(step: node) && request.node != SiteRobots.key
+            && !request.dontFilter && modules[source.module].hasOrdinaryLinks(step: node)
+            && request.node != SiteRobots.key
     }
 
     private func identity(of pending: PendingRequest) -> URLFingerprint? {
         guard !pending.request.dontFilter else { return nil }
-        let namespace = rules.ownership.namespace(module: pending.moduleIndex, node: pending.nodeIndex)
+        let namespace = urlRules.ownership.namespace(module: pending.moduleIndex, node: pending.nodeIndex)
         return pending.request.identity(namespace: namespace)
     }
 
-    private func isInScope(_ url: WebURL, module: Int) -> Bool {
-        modules[module].scope.allows(url.host) || rules.seedScope?.allows(url, module: module) == true
+    private func role(of pending: borrowing PendingRequest) -> LinkRole {
+        modules[pending.moduleIndex].linkRole(step: pending.nodeIndex, isFromPage: pending.parent != nil)
+    }
+
+    private func verdict(on pending: borrowing PendingRequest, _ depth: Int, _ patterns: URLFilter.Patterns?)
+        -> LinkRules.Verdict
+    {
+        rules.verdict(
+            on: pending.request, role(of: pending), module: pending.moduleIndex, depth: depth, patterns)
     }
 
     private func candidate(
-        _ pending: PendingRequest, _ identity: URLFingerprint?, depth: Int, _ isInScope: Bool
+        _ pending: PendingRequest, _ identity: URLFingerprint?, depth: Int, _ verdict: LinkRules.Verdict
     ) -> FrontierCandidate<PendingRequest> {
-        let module = pending.moduleIndex
-        let seed = identity != nil && isStreamedSeed(pending) ? seed(for: pending) : nil
-        let depth = seed == nil ? depth : 0
-        var pending = seed ?? pending
-        if !rules.hasCurrentRows { pending.request.spelling = nil }
+        var pending = pending
+        if !urlRules.hasCurrentRows { pending.request.spelling = nil }
         var priority = pending.request.priority
         if let defaultPriority, priority == 0, !pending.isRedirect { priority = defaultPriority(pending) }
         var candidate = FrontierCandidate(
             url: pending.request.url, identity: identity, depth: depth,
-            priority: Self.saturatingSum(priority, modules[module].priority),
-            isInScope: isInScope, obeysRobots: politeness.obeysRobots(pending),
-            parent: pending.parent, payload: pending)
-        // The operator's URL patterns do not apply to a list of pages, such as a sitemap.
-        let isIndex = modules[module].nodes[pending.nodeIndex].bodyBytesMax != nil
-        let reach = modules[module].nodes[pending.nodeIndex].rules?.reach ?? .scope
-        candidate.isLink = pending.parent != nil && !isIndex && !reach.carriesWork
+            priority: Self.saturatingSum(priority, modules[pending.moduleIndex].priority),
+            obeysRobots: politeness.obeysRobots(pending), parent: pending.parent, payload: pending)
+        candidate.role = verdict.role
+        candidate.refusal = verdict.refusal
         candidate.isRedirect = pending.isRedirect
-        candidate.isUnscoped = reach != .scope
-        if !isInScope, candidate.isLink, rules.takesOneHop, modules[module].isSiteCrawl {
-            // No link leads further, because `OneHopStage` drops those of such a page.
-            candidate.isInScope = true
-            if depth <= maxDepth { candidate.isUnscoped = true }
-        }
-        if let filter, pending.request.spelling != nil {
-            candidate.passesPatterns = filter.allows(
-                pending.request.url, or: pending.request.sentURL, onlyExcludes: candidate.isUnscoped)
-        }
         if let work = pending.request.work, work.traits.contains(.urgent) {
             candidate.priority = RequestOwnership.urgentPriority + Int(work.level)
         }
-        candidate.sessionUse = rules.ownership.sessionUse(of: pending)
+        candidate.sessionUse = urlRules.ownership.sessionUse(of: pending)
         return candidate
     }
 
-    /// Whether a link or a redirect leads to a streamed seed, which may not have been admitted yet.
-    private func isStreamedSeed(_ pending: PendingRequest) -> Bool {
-        guard pending.parent != nil || !pending.redirectChain.isEmpty, (pending.request.work?.salt ?? 0) == 0
-        else { return false }
-        return modules[pending.moduleIndex].scope.seedIndex?.contains(pending.request.url) == true
-    }
-
-    /// The seed that replaces such a request, so that depth and filters do not depend on which came first.
-    /// Nil if the request is no duplicate of the seed's, such as one for another step.
-    private func seed(for pending: PendingRequest) -> PendingRequest? {
+    /// The streamed seed that replaces a link or a redirect to it, so that depth and filters do not depend on
+    /// which came first. Nil if the request is no duplicate of a seed's, such as one for another step.
+    private func streamedSeed(for pending: PendingRequest) -> PendingRequest? {
         let module = modules[pending.moduleIndex]
-        guard !module.isList else { return nil }
+        guard pending.parent != nil || !pending.redirectChain.isEmpty, (pending.request.work?.salt ?? 0) == 0,
+            module.scope.seedIndex?.contains(pending.request.url) == true, !module.isList
+        else { return nil }
         var request = Request(pending.request.url)
         if !module.listsPages {
             // The feed reports a seed that the step cannot take.

@@ -9,6 +9,8 @@ final class LinkSieve: Sendable {
     private struct State {
         var machine: SieveMachine
         var rows: [WaitingLinks.Stored] = []
+        /// Nil without a depth limit.
+        var depths: WaitingDepths?
         /// The partitions that have not finished the current batch.
         var admitting: Int = 0
         var heldPages: [CheckedContinuation<Void, Never>] = []
@@ -36,7 +38,11 @@ final class LinkSieve: Sendable {
         let machine = SieveMachine(
             laneCount: partitions.all.count, bytesMax: bytesMax,
             earlierPages: partitions.all[0].frontier.pagesAtOpening)
-        state = Mutex(State(machine: machine, shared: partitions.all[0].frontier.seen.sharedBudget))
+        let frontier = partitions.all[0].frontier
+        state = Mutex(
+            State(
+                machine: machine, depths: frontier.maxDepth == nil ? nil : WaitingDepths(),
+                shared: frontier.seen.sharedBudget))
     }
 
     deinit { state.withLock { $0.shared?.share.report(0) } }
@@ -54,11 +60,18 @@ final class LinkSieve: Sendable {
         update { state in
             state.rows += rows
             for (_, row) in rows {
+                state.depths?.add(row)
+                let depthBytes = state.depths == nil ? 0 : row.links.count * WaitingDepths.linkBytes
                 state.machine.add(
-                    links: row.links.count, bytes: row.memoryBytes,
+                    links: row.links.count, bytes: row.memoryBytes + depthBytes,
                     areAllRefused: row.links.allSatisfy { $0.refusal != nil }, at: .now())
             }
         }
+    }
+
+    /// As `WaitingDepths.row`.
+    func row(for identity: URLFingerprint, below depth: Int) -> WaitingLinks? {
+        state.withLock { $0.depths?.row(for: identity, below: depth) }
     }
 
     func supplyChanged(from old: SieveMachine.Supply, to new: SieveMachine.Supply) {
@@ -92,6 +105,7 @@ final class LinkSieve: Sendable {
                 return (nil, state.machine.isEmpty ? state.hold.take() : nil)
             }
             state.admitting = partitions.all.count
+            state.depths?.beginBatch()
             return (exchange(&state.rows, with: []), nil)
         }
         for page in released { page.resume() }
@@ -135,7 +149,10 @@ final class LinkSieve: Sendable {
         submit(to: index) { _, batch in
             for (sequence, _) in rows { batch.delete(.queue, TransferRow.key(sequence)) }
         } then: { [self] in
-            update { $0.machine.batchEnded() }
+            update {
+                $0.depths?.endBatch()
+                $0.machine.batchEnded()
+            }
         }
     }
 

@@ -1,5 +1,14 @@
 import MocraFastPath
 
+/// Tells a `CandidateBuilder` which URLs it can drop as duplicates.
+protocol SeenFilter {
+    /// Whether the URL was found before, and this link changes nothing: it is no shorter path that matters,
+    /// and the rules do not accept it where they refused the earlier one.
+    mutating func isKnown(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool
+}
+
+extension FrontierMachine: SeenFilter {}
+
 /// The URLs that a lane's pages have recently submitted to the store, which need not be submitted again.
 struct SubmittedURLs: SeenFilter {
     private var cache: SeenCache
@@ -14,18 +23,22 @@ struct SubmittedURLs: SeenFilter {
     mutating func setBudget(_ urls: Int) { cache.bytesMax = urls * RunContext.heldBytes / 32 }
 
     /// Records the URL at once: the store commits a lane's pages in order, so later ones may drop it.
-    mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool {
-        guard let knownDepth = cache.record(identity, depth: depth) else { return false }
-        return !hasDepthLimit || knownDepth <= depth
+    mutating func isKnown(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool {
+        // A refused link has a key of its own, so a wider scope or other patterns need not clear the cache.
+        let key = isRefused ? URLFingerprint(high: ~identity.high, low: identity.low) : identity
+        guard let knownDepth = cache.record(key, depth: depth) else { return false }
+        return isRefused || !hasDepthLimit || knownDepth <= depth
     }
 }
 
 /// Drops the duplicates within one list of requests. Such a list may commit on another partition, so it must
 /// not use `SubmittedURLs`: a page could drop a URL and commit before the list does.
 struct ListedURLs: SeenFilter {
+    /// `Int.max` for a refused URL.
     private var depths: [URLFingerprint: Int] = [:]
 
-    mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool {
+    mutating func isKnown(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool {
+        let depth = isRefused ? .max : depth
         if let known = depths[identity], known <= depth { return true }
         depths[identity] = depth
         return false

@@ -1,0 +1,146 @@
+import MocraFastPath
+
+/// Everything that a run says about links: their canonical form, and whether the scope, the depth limit, the
+/// URL patterns and the length limit allow them. Plain links, waiting links and full requests all ask it.
+///
+/// Isolation: any thread.
+final class LinkRules: Sendable {
+    /// What the rules say of one link.
+    struct Verdict: Sendable {
+        /// The link's own, or `beyondScope` for a hop.
+        var role: LinkRole
+        var refusal: SkipReason?
+        /// The patterns that decided. It is empty if an earlier rule did.
+        var match: URLFilter.Match = URLFilter.Match()
+    }
+
+    /// What makes two links one URL. It does not apply to redirects: `/a` may really redirect to `/a/`.
+    let canonicalization: URLCanonicalization
+    let filter: URLFilter
+    let maxDepth: Int?
+    let maxURLLength: Int
+    /// Whether a site crawl fetches the pages beyond its scope that it links to.
+    let takesOneHop: Bool
+    /// Nil for a run with legacy defaults.
+    let seedScope: SeedScope?
+    /// Nil unless links to mirrors lead to their originals.
+    let mirrors: Mirrors?
+    /// By module.
+    private let scopes: [CrawlScope]
+    /// The query parameters that links lose. Nil for none.
+    private let droppedParameters: URLTrackingParameters?
+
+    init(
+        _ settings: FrontierConfiguration, _ filter: URLFilter, scopes: [CrawlScope],
+        seedScope: SeedScope? = nil, mirrors: Mirrors? = nil
+    ) {
+        canonicalization = settings.canonicalization
+        self.filter = filter
+        maxDepth = settings.maxDepth
+        maxURLLength = settings.maxURLLength
+        takesOneHop = settings.takesOneHop
+        self.seedScope = seedScope
+        self.mirrors = mirrors
+        self.scopes = scopes
+        let dropped: [String] = settings.droppedParameters
+        droppedParameters = dropped.isEmpty ? nil : URLTrackingParameters(dropped)
+    }
+
+    // MARK: Canonical form
+
+    /// The URL of an ordinary link without the dropped parameters; nil if it has none of them.
+    func droppingParameters(of url: WebURL) -> WebURL? {
+        guard let droppedParameters, url.query != nil else { return nil }
+        let shorter = url.canonicalized(.trackingParameters, tracking: droppedParameters)
+        return shorter == url ? nil : shorter
+    }
+
+    /// Gives a request its canonical URL.
+    ///
+    /// - Parameter isFromPage: False for a seed, which is not moved from a mirror to its original.
+    func normalize(_ request: inout Request, isFromPage: Bool) {
+        request.normalizeURL(canonicalization)
+        if isFromPage, let original = mirrors?.original(of: request.url), request.isSafe,
+            !request.headers.contains(where: { Redirects.isBoundToOrigin($0.name) })
+        {
+            request.url = original
+        }
+    }
+
+    /// Whether `PageLinks.plainURLs` gives canonical URLs for this base, as far as `keepsPlain(_:)` agrees.
+    ///
+    /// A plain reference has no query and no escape of its own, so only its base can need rewriting.
+    func keepsPlainLinks(of base: WebURL) -> Bool {
+        guard canonicalization.contains(.fragment), mirrors?.original(of: base) == nil,
+            base.foldingSpelling == base, droppingParameters(of: base) == nil
+        else { return false }
+        let rules = base.query == nil ? canonicalization.subtracting(.trailingSlash) : canonicalization
+        return rules == .default || base.canonicalized(rules) == base.canonicalized()
+    }
+
+    @inline(__always)
+    func keepsPlain(_ url: Span<UInt8>) -> Bool {
+        !canonicalization.contains(.trailingSlash) || url[url.count - 1] != UInt8(ascii: "/")
+    }
+
+    // MARK: Verdicts
+
+    /// Whether a module's hosts include the URL's. That can change from false to true during a run.
+    func hasInScope(_ url: WebURL, module: Int) -> Bool {
+        scopes[module].allows(url.host) || seedScope?.allows(url, module: module) == true
+    }
+
+    /// The first half of a verdict, by scope and depth. It holds for all of a page's links to that host.
+    func verdict(onHostOf url: WebURL, _ role: LinkRole, module: Int, depth: Int) -> Verdict {
+        guard role.keepsToScope else { return Verdict(role: role) }
+        let isInScope = hasInScope(url, module: module)
+        guard isInScope || role == .siteLink && takesOneHop else {
+            return Verdict(role: role, refusal: .scope)
+        }
+        if let maxDepth, depth > maxDepth { return Verdict(role: role, refusal: .depth) }
+        // No link leads further than a hop, because `OneHopStage` drops those of such a page.
+        return Verdict(role: isInScope ? role : .beyondScope)
+    }
+
+    /// Completes a verdict with the rules for the whole URL.
+    ///
+    /// - Parameter patterns: `filter.current`.
+    @inline(__always)
+    func verdict(
+        on url: Span<UInt8>, or spelling: WebURL? = nil, after host: Verdict, _ patterns: URLFilter.Patterns?
+    ) -> Verdict {
+        guard host.refusal == nil, host.role != .carrier else { return host }
+        var verdict = host
+        if let patterns, host.role.obeysPatterns {
+            verdict.match = patterns.match(url, or: spelling, onlyExcludes: host.role == .beyondScope)
+        }
+        verdict.refusal = !verdict.match.isAllowed ? .filter : url.count > maxURLLength ? .urlTooLong : nil
+        return verdict
+    }
+
+    /// Both halves, for a canonical request.
+    func verdict(
+        on request: borrowing Request, _ role: LinkRole, module: Int, depth: Int,
+        _ patterns: URLFilter.Patterns?
+    ) -> Verdict {
+        let href = request.url.href
+        return verdict(
+            on: href.utf8.span, or: patterns == nil || request.spelling == nil ? nil : request.sentURL,
+            after: verdict(onHostOf: request.url, role, module: module, depth: depth), patterns)
+    }
+}
+
+extension CompiledModule {
+    /// - Parameter isFromPage: False for a seed and its redirects.
+    func linkRole(step: Int, isFromPage: Bool) -> LinkRole {
+        let reach: StepRules.Reach = nodes[step].rules?.reach ?? .scope
+        let isLink = isFromPage && nodes[step].bodyBytesMax == nil && !reach.carriesWork
+        guard reach == .scope else { return isLink ? .beyondScope : .carrier }
+        return !isLink ? .seed : isSiteCrawl ? .siteLink : .link
+    }
+
+    /// Whether the scope and all URL patterns apply to a step's links. They do not for sitemaps or assets.
+    func hasOrdinaryLinks(step: Int) -> Bool {
+        nodes[step].bodyBytesMax == nil && nodes[step].rules?.reach ?? .scope == .scope
+    }
+}
