@@ -32,6 +32,7 @@ public struct ConfigurationKey: Sendable {
     public let name: String
     /// A one-sentence description.
     public let doc: String
+    package let rules: KeyRules
     let kind: Kind
     /// Whether its value must be masked in output.
     let isSecret: Bool
@@ -39,9 +40,11 @@ public struct ConfigurationKey: Sendable {
     private let mayHoldCredentials: Bool
 
     init(
-        _ name: String, _ kind: Kind, _ doc: String, isSecret: Bool = false, mayHoldCredentials: Bool = false
+        _ name: String, _ rules: KeyRules, _ kind: Kind, _ doc: String, isSecret: Bool = false,
+        mayHoldCredentials: Bool = false
     ) {
         self.name = name
+        self.rules = rules
         self.kind = kind
         self.doc = doc
         self.isSecret = isSecret

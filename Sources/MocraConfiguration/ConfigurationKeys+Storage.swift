@@ -21,35 +21,35 @@ public struct BackupConfiguration: Sendable, Equatable {
 extension EngineConfiguration {
     static let storageKeys: [ConfigurationKey] = [
         ConfigurationKey(
-            "encryption.enabled", .boolean(\.encryption.isEnabled),
+            "encryption.enabled", .node, .boolean(\.encryption.isEnabled),
             "Encrypt the data or state directory and its backups. See docs/security.md."),
         ConfigurationKey(
-            "encryption.kms_provider",
+            "encryption.kms_provider", .node,
             .choice(EncryptionConfiguration.providers) {
                 $0.encryption.kmsProvider
             } write: {
                 $0.encryption.kmsProvider = $1
             }, "What wraps the data key."),
         ConfigurationKey(
-            "encryption.kms_key_id", .optionalText(\.encryption.kmsKeyID, lengthMax: 4_096),
+            "encryption.kms_key_id", .node, .optionalText(\.encryption.kmsKeyID, lengthMax: 4_096),
             "Path of a 32-byte key file, AWS KMS key, or value of $KMS_KEY_ID in the commands."),
         ConfigurationKey(
-            "encryption.wrap_command", .optionalText(\.encryption.wrapCommand, lengthMax: 4_096),
+            "encryption.wrap_command", .node, .optionalText(\.encryption.wrapCommand, lengthMax: 4_096),
             "Shell command that reads the data key in Base64 and prints it wrapped.", isSecret: true),
         ConfigurationKey(
-            "encryption.unwrap_command", .optionalText(\.encryption.unwrapCommand, lengthMax: 4_096),
+            "encryption.unwrap_command", .node, .optionalText(\.encryption.unwrapCommand, lengthMax: 4_096),
             "Shell command that reverses wrap_command.", isSecret: true),
         ConfigurationKey(
-            "backup.destination", .optionalText(\.backup.destination, lengthMax: 4_096),
+            "backup.destination", .node, .optionalText(\.backup.destination, lengthMax: 4_096),
             "Directory or s3:// URL for a node's scheduled backups. {node} expands to its id.",
             mayHoldCredentials: true),
         ConfigurationKey(
-            "backup.interval_secs", .number(\.backup.intervalMs, 1_000...(365 * 86_400_000), .seconds),
+            "backup.interval_secs", .node, .number(\.backup.intervalMs, 1_000...(365 * 86_400_000), .seconds),
             "Time between scheduled backups."),
         ConfigurationKey(
-            "backup.keep", .number(\.backup.keep, 1...100_000, .count), "Scheduled backups to retain."),
+            "backup.keep", .node, .number(\.backup.keep, 1...100_000, .count), "Scheduled backups to retain."),
         ConfigurationKey(
-            "backup.region", .optionalText(\.backup.region, lengthMax: 63),
+            "backup.region", .node, .optionalText(\.backup.region, lengthMax: 63),
             "Region to record in backups. Backups of another region are refused."),
     ]
 

@@ -182,3 +182,13 @@ extension ConfigurationKey {
             && text.unicodeScalars.allSatisfy { $0.value >= 0x20 && $0.value != 0x7F }
     }
 }
+
+extension ConfigurationError {
+    /// What to append to the error of a `--set`: how it takes a list. Empty for a key with one value.
+    package var listSyntax: String {
+        guard case .texts? = EngineConfiguration.keys.first(where: { $0.name == key })?.kind else {
+            return ""
+        }
+        return "; separate a list's entries with spaces, as in --set '\(key)=FIRST SECOND'"
+    }
+}

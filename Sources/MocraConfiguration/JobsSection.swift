@@ -9,14 +9,14 @@ package struct JobsConfiguration: Sendable, Equatable {
 extension EngineConfiguration {
     static let jobKeys: [ConfigurationKey] = [
         ConfigurationKey(
-            "jobs.enabled", .boolean(\.jobs.isEnabled),
+            "jobs.enabled", .node, .boolean(\.jobs.isEnabled),
             "Run the jobs that API keys with the role jobs submit. See docs/guides/jobs.md."),
         ConfigurationKey(
-            "jobs.prefixes", .texts(\.jobs.prefixes, lengthMax: 4_096),
+            "jobs.prefixes", .node, .texts(\.jobs.prefixes, lengthMax: 4_096),
             "s3:// URLs below which jobs may write outputs and read lists. {account} expands to the"
                 + " job's account."),
         ConfigurationKey(
-            "jobs.max_upload_size", .number(\.jobs.uploadBytesMax, 1...(1 << 40), .bytes),
+            "jobs.max_upload_size", .node, .number(\.jobs.uploadBytesMax, 1...(1 << 40), .bytes),
             "Total size of the uploads that one account may have waiting for their jobs."),
     ]
 

@@ -46,14 +46,14 @@ public struct UsageConfiguration: Sendable, Equatable {
 extension EngineConfiguration {
     static let publisherKeys: [ConfigurationKey] = [
         ConfigurationKey(
-            "identity.file", .optionalText(\.identity.file, lengthMax: 4_096),
+            "identity.file", .node, .optionalText(\.identity.file, lengthMax: 4_096),
             "File from mocra identity new, whose key signs every request. See docs/guides/identity.md."),
         ConfigurationKey(
-            "identity.accounts", .texts(\.identity.accounts, lengthMax: 256),
+            "identity.accounts", .node, .texts(\.identity.accounts, lengthMax: 256),
             "Accounts whose requests are signed: names, or prefixes such as team-*. Runs without an account"
                 + " are always signed."),
         ConfigurationKey(
-            "identity.signature_agent",
+            "identity.signature_agent", .node,
             .choice(SignatureAgentForm.allCases.map(\.rawValue)) {
                 $0.identity.signatureAgent.rawValue
             } write: {
@@ -61,15 +61,15 @@ extension EngineConfiguration {
             },
             "Form of the Signature-Agent header. Verifiers of earlier drafts need \"string\"."),
         ConfigurationKey(
-            "identity.reuse_secs", .number(\.identity.reuseMs, 0...300_000, .seconds),
+            "identity.reuse_secs", .node, .number(\.identity.reuseMs, 0...300_000, .seconds),
             "How long a signature is reused for one authority. 0 signs each request anew."),
         ConfigurationKey(
-            "usage.purpose",
+            "usage.purpose", .run(job: .adds, api: false, version: 1, widens: .never),
             .texts(\.usage.purposeNames, lengthMax: 32, .names(UsagePurpose.allCases.map(\.rawValue))),
             "What the content is for. Pages that publishers reserve against it are withheld. See"
                 + " docs/guides/usage-preferences.md."),
         ConfigurationKey(
-            "usage.require_files", .boolean(\.usage.requiresFiles),
+            "usage.require_files", .node, .boolean(\.usage.requiresFiles),
             "Fail a site's pages while its robots.txt or tdmrep.json gives a server or network error."),
     ]
 }

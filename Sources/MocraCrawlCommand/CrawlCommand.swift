@@ -244,9 +244,12 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             try spiderOptions.prepareResume(of: &plan, state: path)
             try plan.resumeSpiderFeeds(of: earlier)
             Self.warnAboutDroppedUploads(of: earlier, in: plan, state: path)
-            if let wider = plan.wider(than: earlier), !reporting.quiet {
+            let wider = plan.wider(than: earlier) {
+                try? $0.engineConfiguration(over: CrawlPlan.layers($0.settingsFile).finish(), state: nil)
+            }
+            if let wider, !reporting.quiet {
                 let effect =
-                    ["--include", "--exclude"].contains(wider)
+                    wider.contains("include") || wider.contains("exclude")
                     ? "replaces the earlier patterns, for queued URLs and those found from now on"
                     : "applies only to URLs found from now on"
                 Terminal.printError(

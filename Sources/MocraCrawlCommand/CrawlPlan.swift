@@ -98,6 +98,8 @@ package struct CrawlPlan: Codable, Equatable {
     var dnsServers: String?
     /// Separated by spaces.
     var resolve: String?
+    /// The options that only set a key and have no field above, by name.
+    var keyOptions: [String: String]?
 
     var outputs: [String] { output == nil && checksLinks ? [] : [output ?? "-"] + (moreOutputs ?? []) }
 
@@ -135,16 +137,13 @@ package struct CrawlPlan: Codable, Equatable {
         return (String(parts[0]), parts.count > 1 ? String(parts[1]) : nil)
     }
 
-    /// The flag that may make this plan admit URLs that `earlier` refused; nil if there is none.
-    func wider(than earlier: CrawlPlan) -> String? {
-        if let before = earlier.depth.flatMap({ Int($0) }), depth.flatMap({ Int($0) }) ?? .max > before {
-            return "--depth"
+    /// An option in `keyOptions`.
+    subscript(option name: String) -> String? {
+        get { keyOptions?[name] }
+        set {
+            var options: [String: String] = keyOptions ?? [:]
+            options[name] = newValue
+            keyOptions = options.isEmpty ? nil : options
         }
-        if allowHost.count > earlier.allowHost.count { return "--allow-host" }
-        if takesOneHop == true, earlier.takesOneHop != true { return "--one-hop" }
-        if earlier.include != nil, include != earlier.include { return "--include" }
-        let excluded = Set((exclude ?? "").split(separator: " "))
-        if !excluded.isSuperset(of: (earlier.exclude ?? "").split(separator: " ")) { return "--exclude" }
-        return robots == "ignore" && earlier.robots != "ignore" ? "--robots" : nil
     }
 }

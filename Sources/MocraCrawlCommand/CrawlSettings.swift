@@ -114,9 +114,7 @@ extension CrawlPlan {
             configuration.crawler.requestMaxRetries = 1
         }
         for text in set ?? [] where !Self.isDownloaderSetting(text) { try Self.set(text, in: &configuration) }
-        configuration.frontier.blockLists += blockLists ?? []
-        configuration.frontier.includeLists += includeLists ?? []
-        configuration.frontier.excludeLists += excludeLists ?? []
+        addLists(to: &configuration)
         configuration.channel.backend = state == nil ? .memory : .rocksdb
         if let state { configuration.node.dataDirectory = state }
         if proxies == nil {
@@ -132,6 +130,27 @@ extension CrawlPlan {
         return configuration
     }
 
+    /// Unlike the other flags, those for files add to their keys.
+    func addLists(to configuration: inout EngineConfiguration) {
+        configuration.frontier.blockLists += blockLists.orEmpty
+        configuration.frontier.includeLists += includeLists.orEmpty
+        configuration.frontier.excludeLists += excludeLists.orEmpty
+    }
+
+    /// The flag or key that may make this plan admit URLs that `earlier` refused; nil if there is none.
+    ///
+    /// - Parameter configuration: A plan's effective settings. Nil if they can no longer be read.
+    func wider(than earlier: CrawlPlan, configuration: (CrawlPlan) -> EngineConfiguration?) -> String? {
+        if allowHost.count > earlier.allowHost.count { return "--allow-host" }
+        guard let before = configuration(earlier), let now = configuration(self) else { return nil }
+        // A file that is gone had patterns that no other has.
+        let key = now.widenedKey(since: before) { (try? PatternList(path: $0).texts) ?? [$0] }
+        guard let key else { return nil }
+        let (job, old) = (CrawlJob(plan: self), CrawlJob(plan: earlier))
+        return JobOption.all.first { $0.changedKey == key && $0.value(in: job) != $0.value(in: old) }?.flag
+            ?? key
+    }
+
     private static func set(_ text: String, in configuration: inout EngineConfiguration) throws {
         let (key, value) = setting(text)
         guard let value else {
@@ -143,7 +162,7 @@ extension CrawlPlan {
         do throws(ConfigurationError) {
             try configuration.set(key, value)
         } catch {
-            throw ExitError(ExitError.wrongUse, "--set: \(error)")
+            throw ExitError(ExitError.wrongUse, "--set: \(error)\(error.listSyntax)")
         }
     }
 }
@@ -193,7 +212,7 @@ extension ConfigurationLayers {
             do throws(ConfigurationError) {
                 try set(key, value, flag: "--set")
             } catch {
-                throw ExitError(ExitError.wrongUse, "--set: \(error)")
+                throw ExitError(ExitError.wrongUse, "--set: \(error)\(error.listSyntax)")
             }
         }
     }

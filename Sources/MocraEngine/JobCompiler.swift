@@ -34,8 +34,8 @@ package struct JobPlace: Sendable {
     package var sinks: [(name: String, sink: ConfiguredSink)] = []
     /// `jobs.prefixes`, with the account's name filled in.
     package var prefixes: [String] = []
-    /// Whether the run may go to a member of version 0.5.0, which ignores the options that it does not know.
-    package var hasOlderMembers: Bool = false
+    /// What every member that the run may go to understands. A member ignores the options that it does not know.
+    package var commandVersion: Int = .max
     /// Whether a changed job keeps its time limit. Like a command, a run that resumes has only a new one.
     package var keepsTimeLimit: Bool = false
 

@@ -61,14 +61,17 @@ package struct CrawlJobCompiler: JobCompiler {
     package func settings(of job: StoredJob, in place: JobPlace) -> (EngineConfiguration, maxTimeMs: Int?) {
         // No engine starts for a job that does not decode, because `register` throws.
         guard let stored = try? Stored(job) else { return (place.configuration, nil) }
-        var configuration = JobPolicy.apply(stored.plan, to: place.configuration).configuration
-        var plan = stored.plan
-        plan.changeLists { "\(place.lists)/\($0)" }
-        configuration.frontier.blockLists += plan.blockLists.orEmpty
-        configuration.frontier.includeLists += plan.includeLists.orEmpty
-        configuration.frontier.excludeLists += plan.excludeLists.orEmpty
         // `accept` has checked the time.
-        return (configuration, try? CrawlJob(maxTime: stored.maxTime).maxTimeMs())
+        let maxTimeMs = try? CrawlJob(maxTime: stored.maxTime).maxTimeMs()
+        return (Self.configuration(of: stored.plan, in: place), maxTimeMs)
+    }
+
+    private static func configuration(of stored: CrawlPlan, in place: JobPlace) -> EngineConfiguration {
+        var configuration = JobPolicy.apply(stored, to: place.configuration).configuration
+        var plan = stored
+        plan.changeLists { "\(place.lists)/\($0)" }
+        plan.addLists(to: &configuration)
+        return configuration
     }
 
     package func redactedFile(of job: StoredJob) throws -> String {
@@ -131,29 +134,28 @@ package struct CrawlJobCompiler: JobCompiler {
             Terminal.printError("warning: \(option.flag) stays behind: \(reason)")
             option.clear(in: &job)
         }
-        let (configuration, refusals) = JobPolicy.apply(job.plan, to: place.configuration)
-        if let refusal = refusals.first { throw JobRefusal(refusal) }
-        try checkURLControls(of: job.plan, configuration.frontier, in: place)
+        if let refusal = JobPolicy.apply(job.plan, to: place.configuration).refusals.first {
+            throw JobRefusal(refusal)
+        }
+        try checkChanges(to: configuration(of: job.plan, in: place), in: place)
     }
 
-    private static func checkURLControls(of plan: CrawlPlan, _ own: FrontierConfiguration, in place: JobPlace)
-        throws(JobRefusal)
-    {
+    private static func checkChanges(to own: EngineConfiguration, in place: JobPlace) throws(JobRefusal) {
         let node = place.configuration.frontier
         // A URL needs to match only one include pattern, so a further one would loosen the node's.
-        if plan.includeLists != nil || own.include != node.include,
+        if own.frontier.includeLists != node.includeLists || own.frontier.include != node.include,
             !(node.include + node.includeLists).isEmpty
         {
             throw JobRefusal(
                 "--include, --include-from: the node has include patterns, which a job cannot replace")
         }
-        let usesControls =
-            plan.includeLists != nil || plan.excludeLists != nil || own.takesOneHop != node.takesOneHop
-            || own.droppedParameters != node.droppedParameters
-        guard usesControls, place.hasOlderMembers else { return }
-        throw JobRefusal(
-            "--include-from, --exclude-from, --drop-param and --one-hop need command version 7 in the"
-                + " cluster: finish upgrading its nodes")
+        for key in own.changedKeys(from: place.configuration)
+        where key.rules.commandVersion > place.commandVersion {
+            let name = JobOption.all.first { $0.changedKey == key.name }?.flag ?? key.name
+            throw JobRefusal(
+                "\(name) needs command version \(key.rules.commandVersion) in the cluster: finish upgrading its"
+                    + " nodes")
+        }
     }
 
     /// Checks a new job, and copies its lists.
@@ -202,7 +204,7 @@ package struct CrawlJobCompiler: JobCompiler {
         }
         guard requested.movedCrawl == nil else { throw JobRefusal("moved_crawl: only a new run takes it") }
         let hasSeeds = !requested.urls.isEmpty || !requested.from.isEmpty || requested.plan.sitemap
-        guard !place.hasOlderMembers || !hasSeeds && requested.plan.watchedPaths.isEmpty else {
+        guard place.commandVersion >= 7 || !hasSeeds && requested.plan.watchedPaths.isEmpty else {
             throw JobRefusal("new seeds and lists need command version 7 in the cluster: finish upgrading it")
         }
         _ = try requested.maxTimeMs()
@@ -225,7 +227,9 @@ package struct CrawlJobCompiler: JobCompiler {
         let known = job.plan.seedFiles ?? []
         if !added.isEmpty { job.plan.seedFiles = known + added.filter { !known.contains($0) } }
         if list.takeRanks() != nil { Terminal.printError("warning: the list's ranks are ignored") }
-        if let wider = job.plan.wider(than: before.plan) {
+        if let wider = job.plan.wider(
+            than: before.plan, configuration: { Self.configuration(of: $0, in: place) })
+        {
             Terminal.printError("\(wider) brings back no URL that the run has skipped")
         }
         var changed = earlier

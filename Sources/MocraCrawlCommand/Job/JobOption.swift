@@ -51,6 +51,12 @@ struct JobOption: Sendable {
     var need: Need?
     /// The options that refuse it.
     var conflicts: [String] = []
+    /// The key whose files it adds to.
+    var listKey: String?
+    /// Its value on a command line, for an option that `requestedJob` does not copy itself.
+    var given: (@Sendable (CrawlCommand) -> Value?)?
+
+    var changedKey: String? { key ?? listKey }
 
     var flag: String { name == Self.urlsName ? "a URL" : "--" + name }
 
@@ -120,13 +126,22 @@ struct JobOption: Sendable {
 extension JobOption {
     init(
         _ name: String, _ field: Field, _ resume: Resume = .replaces, key: String? = nil,
-        keyValue: String = "true", notOnNode refusal: String? = nil,
+        addsTo listKey: String? = nil, keyValue: String = "true", notOnNode refusal: String? = nil,
         notWithShards shardRefusal: String? = nil,
         needs need: Need? = nil, notWith conflicts: [String] = []
     ) {
         self.init(
             name: name, field: field, resume: resume, key: key, keyValue: keyValue, refusal: refusal,
-            shardRefusal: shardRefusal, need: need, conflicts: conflicts)
+            shardRefusal: shardRefusal, need: need, conflicts: conflicts, listKey: listKey)
+    }
+
+    /// An option that only sets a key, and so needs no other code than its row and its declaration.
+    init(
+        _ name: String, sets key: String, notWith conflicts: [String] = [],
+        given: @escaping @Sendable (CrawlCommand) -> String?
+    ) {
+        self.init(name, .text(\.plan[option: name]), key: key, notWith: conflicts)
+        self.given = { given($0).map(Value.text) }
     }
 
     /// An option that is no part of a job. With a refusal, a command that has it cannot become one.

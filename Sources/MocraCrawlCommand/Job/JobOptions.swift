@@ -41,8 +41,12 @@ extension JobOption {
         JobOption("allow-host", .texts(\.plan.allowHost), .adds, notWith: ["spider"]),
         JobOption("include", .texts(\.plan.include.words), key: "frontier.include", notWith: ["list"]),
         JobOption("exclude", .texts(\.plan.exclude.words), key: "frontier.exclude", notWith: ["list"]),
-        JobOption("include-from", .texts(\.plan.includeLists.orEmpty), notWith: ["list"]),
-        JobOption("exclude-from", .texts(\.plan.excludeLists.orEmpty), notWith: ["list"]),
+        JobOption(
+            "include-from", .texts(\.plan.includeLists.orEmpty), addsTo: "frontier.include_lists",
+            notWith: ["list"]),
+        JobOption(
+            "exclude-from", .texts(\.plan.excludeLists.orEmpty), addsTo: "frontier.exclude_lists",
+            notWith: ["list"]),
         JobOption(
             "drop-param", .texts(\.plan.droppedParameters.words), key: "frontier.drop_parameters",
             notWith: ["list", "spider"]),

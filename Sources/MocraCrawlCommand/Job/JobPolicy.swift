@@ -1,61 +1,8 @@
 internal import MocraEngine
 
-/// How a job may change a node's settings. It can tighten a limit, and never loosen one.
+/// Applies a job's settings to a node's, as far as each key's `KeyRules.Job` allows.
 enum JobPolicy {
-    private enum Rule {
-        case any
-        /// No more than the node's number, if it has one.
-        case atMost
-        case atLeast
-        /// Only if the node has no value.
-        case ifUnset
-        /// Its values are added to the node's.
-        case adds
-        /// This value is always allowed, and so is the node's.
-        case towards(String)
-        /// Any value, unless the node has this one.
-        case unless(String)
-    }
-
-    /// A job cannot change any other key.
-    private static let rules: [String: Rule] = {
-        let keys: [(Rule, section: String, names: [String])] = [
-            (.any, "frontier", ["strategy", "canonicalize", "strip_session_ids", "merge_mirrors"]),
-            (.any, "frontier", ["one_hop"]),
-            (.any, "download_config", ["warc_bodies", "warc_languages", "enable_session"]),
-            (.any, "csv", ["escape_formulas"]),
-            (
-                .atMost, "frontier",
-                [
-                    "max_depth", "max_pages", "max_pages_per_host", "max_pages_per_domain", "max_bytes",
-                    "max_time_per_host", "max_bytes_per_host", "max_url_length",
-                ]
-            ),
-            (
-                .atMost, "download_config",
-                [
-                    "timeout", "connect_timeout_ms", "first_byte_timeout_ms", "idle_timeout_ms",
-                    "max_response_size", "max_file_size", "max_bandwidth", "max_redirects",
-                ]
-            ),
-            (.atMost, "politeness", ["per_host_concurrency", "per_address_concurrency"]),
-            (.atMost, "crawler", ["request_max_retries"]),
-            (.atLeast, "politeness", ["delay_ms", "per_address_delay_ms"]),
-            (.ifUnset, "frontier", ["include"]),
-            (.ifUnset, "download_config", ["user_agent"]),
-            (.adds, "frontier", ["exclude", "drop_parameters"]),
-            (.adds, "usage", ["purpose"]),
-            (.towards("obey"), "politeness", ["robots"]),
-            (.towards("public"), "download_config", ["address_policy"]),
-            (.towards("false"), "frontier", ["follow_nofollow"]),
-            (.towards("true"), "frontier", ["trap_guard"]),
-            (.unless("never"), "download_config", ["render"]),
-        ]
-        return Dictionary(
-            uniqueKeysWithValues: keys.flatMap { rule, section, names in
-                names.map { ("\(section).\($0)", rule) }
-            })
-    }()
+    private typealias Rule = KeyRules.Job
 
     /// The node's settings with those of the plan. A refused setting keeps the node's value.
     static func apply(_ plan: CrawlPlan, to node: EngineConfiguration) -> (
@@ -67,7 +14,7 @@ enum JobPolicy {
         var refusals: [String] = []
         // A `--set` overrides the flag of its key.
         for (flag, key, value) in flags.filter({ flag in !settings.contains { $0.1 == flag.1 } }) + settings {
-            guard let rule = rules[key] else {
+            guard let rule = rule(of: key) else {
                 refusals.append("\(flag): only the node's own file can set this key")
                 continue
             }
@@ -82,7 +29,9 @@ enum JobPolicy {
                     try changed.set(key, value == "-" ? own : "\(own) \(value)")
                 }
             } catch {
-                refusals.append("\(flag): found \(value.debugDescription), accepted: \(error.accepted)")
+                let syntax = flag.hasPrefix("--set ") ? error.listSyntax : ""
+                refusals.append(
+                    "\(flag): found \(value.debugDescription), accepted: \(error.accepted)\(syntax)")
                 continue
             }
             if allows(rule, key, changed, over: node) {
@@ -95,12 +44,17 @@ enum JobPolicy {
     }
 
     /// Whether a job may set the key, within its rule.
-    static func allows(key: String) -> Bool { rules[key] != nil }
+    static func allows(key: String) -> Bool { rule(of: key) != nil }
 
     /// What limits a key on a node, for the reference. Nil if nothing does, or if no job may set it.
     static func limit(of key: String) -> String? {
-        guard let rule = rules[key], case let text = limit(rule), !text.isEmpty else { return nil }
+        guard let rule = rule(of: key), case let text = limit(rule), !text.isEmpty else { return nil }
         return "`\(key)`, \(text)"
+    }
+
+    /// Nil if no job may set the key.
+    private static func rule(of key: String) -> Rule? {
+        EngineConfiguration.rules(of: key).flatMap { $0.job == .never ? nil : $0.job }
     }
 
     private static func allows(
@@ -108,6 +62,7 @@ enum JobPolicy {
     ) -> Bool {
         guard job.text(of: key) != node.text(of: key) else { return true }
         return switch rule {
+        case .never: false
         case .any, .adds: true
         case .atMost: job.number(of: key) ?? .max <= node.number(of: key) ?? .max
         case .atLeast: job.number(of: key) ?? 0 >= node.number(of: key) ?? 0
@@ -119,7 +74,7 @@ enum JobPolicy {
 
     private static func limit(_ rule: Rule) -> String {
         switch rule {
-        case .any, .adds: ""
+        case .never, .any, .adds: ""
         case .atMost: "which a job can only lower"
         case .atLeast: "which a job can only raise"
         case .ifUnset: "which a job cannot replace"

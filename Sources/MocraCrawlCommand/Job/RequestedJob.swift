@@ -34,6 +34,11 @@ extension CrawlCommand {
         plan.saveMaxSize = fileOptions.saveMaxSize
         plan.module = seeds.module ?? spiderOptions.common.spider
         plan.warcBodies = items.warcBodies
+        var job = CrawlJob(plan: plan)
+        for option in JobOption.all {
+            if let value = option.given?(self) { option.set(value, in: &job) }
+        }
+        plan = job.plan
         if let filePlan { plan = plan.merged(over: filePlan) }
         spiderOptions.apply(to: &plan)
         return CrawlJob(plan: plan, urls: urls, from: seeds.from, maxTime: scope.maxTime)

@@ -170,7 +170,7 @@ struct JobRoutes: RouteGroup {
         }
         var place = NodeJob.place(of: record, manager.setup, configuration, manager.files)
         place.keepsTimeLimit = keepsTimeLimit
-        place.hasOlderMembers = cluster?.control.supports(CommandVersion.urlControls) == false
+        if let cluster { place.commandVersion = Int(cluster.control.client.replica.read(\.commandVersion)) }
         do {
             return try compiler.accept(file, over: record.job, in: place)
         } catch let refusal as JobRefusal {

@@ -117,22 +117,6 @@ final class NodeSettings: Sendable {
 
     // MARK: Resolving a run's settings
 
-    /// Keys that only the file may set, because they protect this machine or name its files.
-    private static let fixed: Set<String> = [
-        "download_config.address_policy", "download_config.bind_address", "download_config.ca_file",
-        "download_config.client_cert", "download_config.client_key", "download_config.crl_file",
-        "download_config.verify_tls", "crawler.idle_stop_secs", "crawler.node_id",
-        "crawler.task_concurrency", "frontier.exclude", "frontier.include", "frontier.canonicalize",
-        "download_config.dns_servers", "download_config.resolve", "frontier.block_lists",
-        "frontier.include_lists", "frontier.exclude_lists", "frontier.drop_parameters", "frontier.one_hop",
-    ]
-
-    /// Whether an entry may override a key.
-    static func isOfRuns(_ key: String) -> Bool {
-        let sections = ["crawler.", "download_config.", "frontier.", "politeness."]
-        return sections.contains { key.hasPrefix($0) } && !fixed.contains(key)
-    }
-
     /// The disabled entry that keeps a subject's runs from starting, if any. Cheap if none is disabled.
     func disables(_ subject: Subject) -> String? {
         let isAny = table.withLock { table in

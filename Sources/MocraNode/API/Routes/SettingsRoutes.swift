@@ -47,7 +47,7 @@ struct SettingsRoutes: RouteGroup {
 
     /// The keys that an entry may override.
     private static let keys: [APISchema.Member] = EngineConfiguration.keys.filter {
-        NodeSettings.isOfRuns($0.name)
+        $0.rules.isOpenToAPI
     }.map { key in
         let schema: APISchema =
             switch key.form {
@@ -159,7 +159,7 @@ struct SettingsRoutes: RouteGroup {
                     400, "settings", "settings: unknown key \(name.prefix(60).debugDescription)",
                     hint: nearest.map { "did you mean \($0)?" } ?? "GET /openapi.json lists the keys")
             }
-            guard NodeSettings.isOfRuns(name) else {
+            guard key.rules.isOpenToAPI else {
                 throw APIError(
                     400, "settings", "settings: \(name) is node-wide: set it in the configuration file",
                     hint: "most politeness, frontier, crawler and download_config keys can be overridden"
