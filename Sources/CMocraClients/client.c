@@ -90,6 +90,11 @@ mocra_client_status mocra_client_select(mocra_client *client, const char *text, 
     return drivers[client->kind]->select(client, text, after, count);
 }
 
+mocra_client_status mocra_client_position(mocra_client *client) {
+    client->rows_size = 0;
+    return drivers[client->kind]->position(client);
+}
+
 const char *mocra_client_rows(const mocra_client *client) {
     return client->rows_size > 0 ? client->rows : "";
 }

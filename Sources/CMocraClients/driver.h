@@ -46,6 +46,8 @@ typedef struct client_driver {
     mocra_client_status (*send)(mocra_client *client, client_batch batch);
     // Only for tables. Calls mocra_driver_add_row for each row.
     mocra_client_status (*select)(mocra_client *client, const char *text, const char *after, int count);
+    // Only for SQLite. Calls mocra_driver_add_row at most once.
+    mocra_client_status (*position)(mocra_client *client);
     // Also runs after `open` has failed.
     void (*close)(mocra_client *client);
 } client_driver;

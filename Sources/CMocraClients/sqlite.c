@@ -13,6 +13,9 @@
 // clang-format on
 
 #define BUSY_PAUSE_US 5000
+#define POSITIONS_TABLE \
+    "CREATE TABLE IF NOT EXISTS _mocra_positions (run TEXT NOT NULL, target TEXT NOT NULL," \
+    " items INTEGER NOT NULL, PRIMARY KEY (run, target)) WITHOUT ROWID;"
 
 static struct { FUNCTIONS(CLIENT_FUNCTION) } library;
 
@@ -89,6 +92,19 @@ static mocra_client_status open_database(mocra_client *client) {
     return client->status;
 }
 
+// Consumers may delete the items that they have read, so only a table of its own can say how many arrived.
+static mocra_client_status advance_position(mocra_client *client, size_t count) {
+    if (!*CLIENT_OPTION(client, run)) return CLIENT_OK;
+    char *statements = library.sqlite3_mprintf(
+        POSITIONS_TABLE " INSERT INTO _mocra_positions VALUES (%Q, %Q, %lld)"
+                        " ON CONFLICT (run, target) DO UPDATE SET items = items + excluded.items",
+        CLIENT_OPTION(client, run), CLIENT_OPTION(client, target), (long long)count);
+    if (!statements) abort();
+    mocra_client_status status = execute(client, statements);
+    library.sqlite3_free(statements);
+    return status;
+}
+
 // After a failure, closing the connection rolls the transaction back.
 static mocra_client_status send_batch(mocra_client *client, client_batch batch) {
     const connection *self = client->state;
@@ -106,6 +122,7 @@ static mocra_client_status send_batch(mocra_client *client, client_batch batch) 
         if (code != SQLITE_DONE) return fail(client, code);
         library.sqlite3_reset(statement);
     }
+    if (advance_position(client, batch.count) != CLIENT_OK) return client->status;
     if (execute(client, "COMMIT") != CLIENT_OK) return client->status;
     for (size_t index = 0; index < batch.count; index++) batch.items[index].is_stored = true;
     return CLIENT_OK;
@@ -129,6 +146,17 @@ static mocra_client_status select_rows(mocra_client *client, const char *text, c
     return code == SQLITE_OK ? CLIENT_OK : fail(client, code);
 }
 
+static mocra_client_status read_position(mocra_client *client) {
+    const connection *self = client->state;
+    char *query = library.sqlite3_mprintf(
+        POSITIONS_TABLE " SELECT run, items FROM _mocra_positions WHERE run = %Q AND target = %Q",
+        CLIENT_OPTION(client, run), CLIENT_OPTION(client, target));
+    if (!query) abort();
+    int code = library.sqlite3_exec(self->database, query, add_row, client, NULL);
+    library.sqlite3_free(query);
+    return code == SQLITE_OK ? CLIENT_OK : fail(client, code);
+}
+
 static void close_database(mocra_client *client) {
     const connection *self = client->state;
     library.sqlite3_finalize(self->insert);
@@ -144,5 +172,6 @@ const client_driver mocra_driver_sqlite = {
     .open = open_database,
     .send = send_batch,
     .select = select_rows,
+    .position = read_position,
     .close = close_database,
 };

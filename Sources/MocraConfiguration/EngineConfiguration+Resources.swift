@@ -44,5 +44,7 @@ extension StoreOptions {
         blockCacheBytes = plan.blockCacheBytes
         writeBufferBytesMax = plan.memtableBytes
         walBytesMax = configuration.store.walBytesMax
+        // Backup and deployment rules often leave out files named *.log, so a clean stop must not need them.
+        logBytesLeftMax = 0
     }
 }

@@ -130,6 +130,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             var configuration = try plan.engineConfiguration(over: try plan.settings(), state: state?.path)
             if storage.restartOutputs { configuration.store.restartsOutputs = true }
             try plan.warnAboutSpiderPoliteness(configuration)
+            configuration.frontier.warnAboutUnmatchableIncludes()
             let pipe = plan.pipe(of: list)
             let seedFiles = try pipe == nil ? plan.openSeedFiles(adding: &list, in: state?.path) : []
             options.domainRanks = list.takeRanks()
@@ -363,7 +364,8 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         if let links, !reporting.json {
             (plan.outputs.contains("-") ? Terminal.printError : { print($0) })(links.text())
         }
-        let code = links?.exitCode(after: summary) ?? summary.exitCode
+        let code = summary.exitCode(
+            links?.exitCode(after: summary) ?? summary.exitCode, isStrict: reporting.strict)
         if code != ExitError.done { throw ExitError(code) }
     }
 
@@ -454,7 +456,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         return switch error {
         case .store(.corrupt): ", or start again with --fresh"
         case .store(.locked), .store(.format), .store(.foreign): ""
-        case .sink(.refused(_, SinkError.disturbedReason)):
+        case .sink(.refused(_, SinkError.disturbedReason)), .sink(.refused(_, SinkError.movedReason)):
             "; restore it and resume" + restartAdvice(state)
         default: "; progress is saved, resume with `mocra crawl --resume \(state.path)`"
         }

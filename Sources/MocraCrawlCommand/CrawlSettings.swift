@@ -230,3 +230,14 @@ extension CrawlCommand {
         if let warning = file.exposureWarning { Terminal.printError("mocra: warning: \(warning)") }
     }
 }
+
+extension FrontierConfiguration {
+    /// The summary repeats the warning, but a long crawl would have run in vain by then.
+    func warnAboutUnmatchableIncludes() {
+        // The engine reports a file that cannot be read.
+        let texts: [String] = include + includeLists.flatMap { (try? PatternList(path: $0).texts) ?? [] }
+        guard let warning = CrawlWarning.unmatchable(includes: texts.compactMap { try? TextPattern($0) })
+        else { return }
+        Terminal.printError("mocra: warning: \(warning)")
+    }
+}

@@ -241,7 +241,7 @@ package final class CrawlState {
 
     private var planPath: String { Self.planPath(in: path) }
 
-    private static func planPath(in path: String) -> String { path + "/crawl.json" }
+    static func planPath(in path: String) -> String { path + "/crawl.json" }
 
     private static func reason(_ error: any Error) -> String {
         if let failure = error as? FileDescriptor.Failure { return failure.reason }

@@ -18,6 +18,12 @@ extension RunSummary {
         case .cancelled: ExitError.forced
         }
     }
+
+    /// The exit code that `--strict` makes of `code`.
+    package func exitCode(_ code: Int32, isStrict: Bool) -> Int32 {
+        isStrict && code == ExitError.done && warnings.contains(where: \.mayMeanLoss)
+            ? ExitError.deadLetters : code
+    }
 }
 
 extension SinkError {

@@ -86,10 +86,12 @@ struct RunWiring: Sendable {
             PageValueStage(context),
             UsageOutput(usage),
             SitemapOrder(context),
+            SavedFileStage(context, usage),
             FileStage(context, usage),
             LostDirectories(context, options),
             OutputHoldStage(context),
             LocalOutput(context, options.partOutput),
+            RuleStage(context),
             // These three read the final verdict and all gaps, so a new feature goes above them.
             GapReportStage(context),
             try await Recrawl.open(context, options),

@@ -14,6 +14,8 @@ public struct RobotsDirectives: Sendable, Equatable {
     public var nofollow = false
     /// From this time on, the page is treated as `noindex`.
     public var unavailableAfter: WallClockInstant?
+    /// An image must not be indexed.
+    package private(set) var noimageindex: Bool = false
     /// Those of `noai` and `noimageai` that it has. Only a crawl with a purpose obeys them.
     package private(set) var aiRefusals: [String] = []
 
@@ -73,6 +75,7 @@ public struct RobotsDirectives: Sendable, Equatable {
             switch word {
             case "noindex": noindex = true
             case "nofollow": nofollow = true
+            case "noimageindex": noimageindex = true
             case "none": (noindex, nofollow) = (true, true)
             case "noai", "noimageai":
                 if !aiRefusals.contains(String(word)) { aiRefusals.append(String(word)) }

@@ -22,6 +22,11 @@ public struct TextPattern: Sendable, CustomStringConvertible {
     /// The names of its groups.
     public var groupNames: Set<String> { Set(compiled.names.keys) }
 
+    /// False if it is anchored at a start that no http or https URL has.
+    package var mayMatchURL: Bool {
+        ["http://", "https://"].contains(where: compiled.mayMatch(textThatStartsWith:))
+    }
+
     private static let cache = ExpressionCache<TextPattern>()
 
     static func known(_ text: String) throws(ExtractionError) -> TextPattern {
@@ -62,6 +67,19 @@ public struct TextPattern: Sendable, CustomStringConvertible {
     }
 
     deinit { unsafe pcre2_code_free_8(pointer) }
+
+    /// True unless the pattern is anchored, and fails on `start` without looking beyond it.
+    func mayMatch(textThatStartsWith start: String) -> Bool {
+        var options: UInt32 = 0
+        unsafe pcre2_pattern_info_8(pointer, UInt32(PCRE2_INFO_ALLOPTIONS), &options)
+        guard options & PCRE2_ANCHORED != 0, let data = unsafe pcre2_match_data_create_8(1, nil) else {
+            return true
+        }
+        defer { unsafe pcre2_match_data_free_8(data) }
+        let bytes = Array(start.utf8)
+        let result = unsafe pcre2_match_8(pointer, bytes, bytes.count, 0, PCRE2_PARTIAL_HARD, data, nil)
+        return result != PCRE2_ERROR_NOMATCH
+    }
 
     private static func reason(_ error: Int32) -> String {
         var text = [UInt8](repeating: 0, count: 256)

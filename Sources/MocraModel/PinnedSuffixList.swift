@@ -67,10 +67,16 @@ package struct PinnedSuffixList: Sendable {
         }
     }
 
-    private func activateStored() throws(StoreError) {
-        guard stored.map(SuffixListFile.isComplete) ?? true else {
-            throw .corrupt(path: path, reason: "the public suffix list is incomplete")
+    /// - Parameter isNeeded: Whether the run began with a copy.
+    package func check(isNeeded: Bool) throws(StoreError) {
+        guard stored.map(SuffixListFile.isComplete) ?? !isNeeded else {
+            throw .corrupt(
+                path: path, reason: "the public suffix list is \(stored == nil ? "missing" : "incomplete")")
         }
+    }
+
+    private func activateStored() throws(StoreError) {
+        try check(isNeeded: false)
         PublicSuffixes.use { [stored] in stored }
     }
 

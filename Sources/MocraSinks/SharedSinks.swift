@@ -23,7 +23,7 @@ package final class SharedSinks: Sendable {
             try (sink as? any ServerSink)?.sender.refused.restore(run)
             let queue = SinkQueue(
                 sink, name: name, positionPath: "\(directory)/\(name)\(Self.positionSuffix)")
-            if let warning = try await queue.resume() { warn(warning) }
+            if let warning = try await queue.resume(run) { warn(warning) }
             queues.append(queue)
         }
         (self.sinks, self.queues) = (sinks.map(\.sink), queues)
@@ -46,7 +46,9 @@ package final class SharedSinks: Sendable {
         for sink in uploading { sink.runHasCompleted() }
     }
 
-    package var warnings: [CrawlWarning] { sinks.flatMap { ($0 as? any WarningSource)?.warnings ?? [] } }
+    package var warnings: [CrawlWarning] {
+        sinks.flatMap { ($0 as? any WarningSource)?.warnings ?? [] } + queues.flatMap(\.loss.warnings)
+    }
 
     /// Aborts deliveries that nobody waits for, and closes every sink. Returns the first error.
     package func close() async -> SinkError? {
@@ -80,6 +82,7 @@ private actor SinkQueue {
 
     nonisolated let sink: any Sink
     nonisolated let name: String
+    nonisolated let loss: OutputLoss
     private let positionPath: String
     private var waiting: [(batches: [ItemBatch], waiter: Waiter)] = []
     private var worker: Task<Void, Never>?
@@ -92,10 +95,12 @@ private actor SinkQueue {
         self.sink = sink
         self.name = name
         self.positionPath = positionPath
+        let place = (sink as? any FileSink)?.files.place ?? (sink as? any DatabaseFileSink)?.databasePath
+        loss = OutputLoss(at: positionPath + ".lost", of: place ?? name)
     }
 
     /// Drops what an earlier process wrote after its last commit. Returns a warning if the file is shorter.
-    func resume() async throws(SinkError) -> String? {
+    func resume(_ run: RunIdentifier) async throws(SinkError) -> String? {
         // The next delivery reports a failure.
         (sink as? any FileSink)?.files.onDue.callback = { [weak self] in
             _ = Task { [self] in try? await self?.deliver([]) }
@@ -106,21 +111,35 @@ private actor SinkQueue {
         } catch {
             throw .cannotOpen(path: positionPath, reason: "\(error)")
         }
-        guard let text else {
+        guard let position = text == nil ? 0 : UInt64(String(decoding: text ?? [], as: UTF8.self)) else {
+            throw .cannotOpen(path: positionPath, reason: "it does not hold a number")
+        }
+        if let database = sink as? any DatabaseFileSink, let path = database.databasePath {
+            let exists = ExistingFile.hasContent(path)
+            guard await database.missingItems(of: run, at: Int(clamping: position)) > 0 else { return nil }
+            return try await goOn(without: path, exists: exists)
+        }
+        guard text != nil else {
             try await commit()
             return nil
-        }
-        guard let position = UInt64(String(decoding: text, as: UTF8.self)) else {
-            throw .cannotOpen(path: positionPath, reason: "it does not hold a number")
         }
         do throws(SinkError) {
             try await sink.rewind(to: position)
             return nil
         } catch .changed(let path, _) {
-            // One node's lost file must not stop the other sinks and shards.
-            try await commit()
-            return "\(path) was moved, deleted or shortened: its earlier items are not written again"
+            // `work` has noted what it saw.
+            return try await goOn(
+                without: path, exists: position != Self.lostPosition && OutputFiles.exists(path))
         }
+    }
+
+    /// One node's lost file must not stop the other sinks and shards.
+    ///
+    /// - Parameter exists: Whether a shorter file is there. One that is gone may have been renamed.
+    private func goOn(without path: String, exists: Bool) async throws(SinkError) -> String {
+        if exists || !loss.isKnown { loss.note(exists ? .lost : .moved) }
+        try await commit()
+        return "\(path) was moved, deleted or shortened: its earlier items are not written again"
     }
 
     func deliver(_ batches: [ItemBatch]) async throws(SinkError) {
@@ -155,9 +174,12 @@ private actor SinkQueue {
                 }
             } catch {
                 (result, failure) = (error, error)
-                // Reopening must not cut a file that has taken the name.
-                if sink is any FileSink, case .refused(_, SinkError.disturbedReason) = error {
-                    try? store(Self.lostPosition)
+                if case .refused(_, let reason) = error,
+                    [SinkError.disturbedReason, SinkError.movedReason].contains(reason)
+                {
+                    loss.note(reason == SinkError.movedReason ? .moved : .lost)
+                    // Reopening must not cut a file that has taken the name.
+                    try? store(sink is any FileSink ? Self.lostPosition : 0)
                 }
             }
             isDelivering = false
@@ -169,7 +191,10 @@ private actor SinkQueue {
     }
 
     private func commit() async throws(SinkError) {
-        guard let position = try await sink.commit() else { return }
+        let database = (sink as? any DatabaseFileSink).flatMap { $0.databasePath == nil ? nil : $0 }
+        guard let position = try await sink.commit() ?? database.map({ UInt64($0.databasePosition) }) else {
+            return
+        }
         try store(position)
         try await (sink as? any FileSink)?.commitIsRecorded()
     }
@@ -188,7 +213,7 @@ private actor SinkQueue {
 }
 
 /// One engine's use of a shared sink. It holds the engine's items until their commit.
-package final class SinkShare: Sink {
+package final class SinkShare: Sink, WarningSource {
     private let queue: SinkQueue
     private let batches: Mutex<[ItemBatch]> = Mutex([])
     /// Asked before each delivery, which fails if it returns false.
@@ -204,6 +229,7 @@ package final class SinkShare: Sink {
     package var name: String { queue.name }
     /// Whether an item that is delivered again is written again. A table and a bucket recognize it.
     package var writesRepeats: Bool { receipts == nil && !(queue.sink is any UpsertingSink) }
+    package var warnings: [CrawlWarning] { queue.loss.warnings }
     package var commitBytes: ClosedRange<Int> { queue.sink.commitBytes }
 
     package func write(_ items: ItemBatch) async throws(SinkError) { batches.withLock { $0.append(items) } }

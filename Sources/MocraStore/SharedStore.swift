@@ -49,7 +49,7 @@ package final class SharedStore: RunStoreHost {
     ) throws(StoreError) {
         var options = options
         // Tables are compressed, and hold only the last version of each record.
-        options.logBytesLeftMax = 1 << 20
+        options.logBytesLeftMax = min(options.logBytesLeftMax, 1 << 20)
         try DataDirectory.unlock(dataDirectory)
         database = try RocksDBStore(path: Self.path(in: dataDirectory), options: options)
         if try database.value(.meta, Self.markKey) == nil {

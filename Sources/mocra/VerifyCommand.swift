@@ -153,8 +153,10 @@ struct VerifyCommand: AsyncParsableCommand {
         }
         let directory = isOne ? directory : try StatePath.find(directory)
         let report = try Self.report(isStore ? String(directory.dropLast("/store".count)) : directory)
-        if json { print(Self.json(report, beside: faults)) } else { Self.show(report) }
-        if !report.isWhole { throw ExitError(ExitError.disk) }
+        let isCrawl: Bool = !isStore && RunDirectory(directory).nodeDirectory == nil
+        let own: [String] = isCrawl ? CrawlState.faults(in: directory) : []
+        if json { print(Self.json(report, beside: faults + own)) } else { Self.show(report, beside: own) }
+        if !report.isWhole || !own.isEmpty { throw ExitError(ExitError.disk) }
     }
 
     /// Verifies each of a node's runs, and continues after a damaged one.
@@ -223,17 +225,17 @@ struct VerifyCommand: AsyncParsableCommand {
         }
     }
 
-    private static func show(_ report: StoreVerification.Report) {
+    private static func show(_ report: StoreVerification.Report, beside others: [String] = []) {
         for table in StoreTable.allCases {
             guard let found = report.tables[table], found.rows > 0 else { continue }
             print("\(table.rawValue): \(HumanText.count(found.rows, "row")), \(found.bytes) bytes")
         }
-        for fault in report.faults { print("error: \(fault)") }
+        for fault in report.faults.map(\.description) + others { print("error: \(fault)") }
         let left = report.faultCount - report.faults.count
         if left > 0 { print("and \(left) more") }
         let format = report.format.map { "format \($0)" } ?? "format unknown"
-        let faults = "\(report.faultCount) error\(report.faultCount == 1 ? "" : "s")"
-        print(report.isWhole ? "intact (\(format))" : "damaged: \(faults) (\(format))")
+        let faults = HumanText.count(report.faultCount + others.count, "error")
+        print(report.isWhole && others.isEmpty ? "intact (\(format))" : "damaged: \(faults) (\(format))")
     }
 
     private static func json(_ report: StoreVerification.Report, beside faults: [String] = []) -> String {

@@ -10,21 +10,12 @@ from typing import Any
 
 from ._context import ContextCodec
 from ._frames import Message
+from ._meta import ignored_keys
 from ._settings import StatusRules
 from ._sharing import SharingWatch
 from .errors import CrawlWarning
 from .request import Callback, Request, cookie_pairs, cookie_scopes
 
-# Keys of Scrapy and its plugins that have no effect, with what to use instead.
-_IGNORED = {
-    "dont_merge_cookies": "give the request a jar of its own with meta['cookiejar']",
-    "dont_obey_robotstxt": "use --robots ignore",
-    "bindaddress": "set download_config.bind_address",
-    "download_maxsize": "set DOWNLOAD_MAXSIZE",
-    "download_slot": "mocra paces requests by host",
-    "playwright": "use --render always",
-    "splash": "use --render always",
-}
 _HELPER_DEPTH_MAX = 5
 
 
@@ -103,10 +94,9 @@ class BaseCodec:
 
     def _options(self, meta: dict[str, Any]) -> Message:
         """What the keys of `meta` that Scrapy interprets mean for the fetch."""
-        for key in _IGNORED.keys() & meta.keys():
-            if meta[key]:
-                self._warn(CrawlWarning("spider_meta_ignored", "the key has no effect", _IGNORED[key], key))
-        options: Message = {}
+        for warning in ignored_keys(meta):
+            self._warn(warning)
+        options: Message = {"dont_filter": True} if meta.pop("skip_dupefilter_once", False) else {}
         if meta.get("download_timeout"):
             options["timeout_ms"] = round(float(meta["download_timeout"]) * 1000)
         if meta.get("dont_retry") or meta.get("max_retry_times") is not None:

@@ -40,6 +40,8 @@ typedef enum __attribute__((enum_extensibility(closed))) mocra_client_option {
     // If set, an item replaces the row with its id, and one without JSON deletes it. Deletions must come
     // first in a batch.
     mocra_client_option_upsert,
+    // For SQLite: the run whose position each batch advances, in the table _mocra_positions.
+    mocra_client_option_run,
     mocra_client_option_exchange,
 } mocra_client_option;
 
@@ -71,6 +73,10 @@ mocra_client_status mocra_client_send(mocra_client *_Nonnull client, const void 
 // For a table: reads up to `count` rows whose item contains `text`, in the order of their ids from `after`.
 mocra_client_status mocra_client_select(mocra_client *_Nonnull client, const char *_Nonnull text,
                                         const char *_Nonnull after, int count);
+
+// For SQLite: the items that the table has received from the run, which is the only row of mocra_client_rows.
+// There is no row if it has received none.
+mocra_client_status mocra_client_position(mocra_client *_Nonnull client);
 
 // The rows of the last select. Each is its id, the byte 0x1F, its item and the byte 0x1E.
 const char *_Nonnull mocra_client_rows(const mocra_client *_Nonnull client);

@@ -14,6 +14,8 @@ final class ClientConnection: Sendable {
         var stored: [Bool] = []
         /// The result of `select`.
         var rows: [TableRow] = []
+        /// The result of `position`.
+        var position: Int = 0
     }
 
     /// The C client. Apart from `interrupt`, it is used only on the connection's thread.
@@ -29,6 +31,7 @@ final class ClientConnection: Sendable {
             set(.target, address.target)
             set(.exchange, address.exchange)
             set(.authorities, options.caFile ?? "")
+            set(.run, options.run)
             set(.upsert, options.upserts ? "1" : "")
         }
 
@@ -65,6 +68,13 @@ final class ClientConnection: Sendable {
         func select(containing text: String, after id: String) -> Outcome {
             var result = outcome(unsafe mocra_client_select(handle, text, id, Int32(TableRow.chunkMax)))
             result.rows = TableRow.rows(in: unsafe String(cString: mocra_client_rows(handle)))
+            return result
+        }
+
+        func position() -> Outcome {
+            var result = outcome(unsafe mocra_client_position(handle))
+            let row = unsafe String(cString: mocra_client_rows(handle))
+            result.position = Int(row.drop { $0 != "\u{1F}" }.dropFirst().dropLast()) ?? 0
             return result
         }
 
@@ -137,6 +147,10 @@ final class ClientConnection: Sendable {
 
     func select(containing text: String, after id: String) async -> Outcome {
         await run(limitMs: options.timeoutMs) { [client] in client.select(containing: text, after: id) }
+    }
+
+    func position() async -> Outcome {
+        await run(limitMs: options.timeoutMs) { [client] in client.position() }
     }
 
     /// Waits briefly even in a cancelled task, so that SQLite can merge its log before the process exits.

@@ -11,6 +11,8 @@ struct ClientOptions: Sendable {
     var retryMaxMs: Int = 10_000
     /// Whether a table keeps one row per key. An item without JSON then deletes its row.
     var upserts: Bool = false
+    /// The run whose position a SQLite file keeps. Empty for none.
+    var run: String = ""
 
     init() {}
 

@@ -44,6 +44,14 @@ final class ClientSink: ServerSink, UpsertingSink, DatabaseFileSink {
         return outcome.rows
     }
 
+    var databasePosition: Int { receiver.position.load(ordering: .relaxed) }
+
+    func missingItems(of run: RunIdentifier, at expected: Int) async -> Int {
+        guard let databasePath else { return 0 }
+        return await receiver.track(
+            "\(run)", expected: expected, exists: ExistingFile.hasContent(databasePath))
+    }
+
     func write(_ items: ItemBatch) async throws(SinkError) { try await sender.write(items) }
 
     /// Returns when the server has acknowledged every item. It cannot be rewound.
@@ -54,8 +62,7 @@ final class ClientSink: ServerSink, UpsertingSink, DatabaseFileSink {
 
     func close() async throws(SinkError) {
         try await sender.close()
-        guard await receiver.hasLostItsFile else { return }
-        throw .refused(place: receiver.place, reason: SinkError.disturbedReason)
+        if let reason = await receiver.disturbance { throw .refused(place: receiver.place, reason: reason) }
     }
 }
 
@@ -67,12 +74,14 @@ private actor ClientReceiver: ItemReceiver {
     nonisolated let place: String
     private let address: ClientAddress
     nonisolated let upserts = Atomic<Bool>(false)
+    /// At most the position that the file has.
+    nonisolated let position: Atomic<Int> = Atomic(0)
     private var options: ClientOptions
     private var connection: ClientConnection?
     private var watch: DatabaseWatch?
     private var usedAt: ContinuousClock.Instant = .now
     private var isInUse: Bool = false
-    private var wasDisturbed: Bool = false
+    private var earlierDisturbance: String?
     private var hasDelivered: Bool = false
     /// The acknowledged items of a batch that failed in part. The sender repeats the whole batch.
     private var stored: Set<String> = []
@@ -84,17 +93,27 @@ private actor ClientReceiver: ItemReceiver {
         watch = DatabaseWatch(address)
     }
 
-    /// Whether the file was disturbed when a connection last closed, or is now.
-    var hasLostItsFile: Bool { wasDisturbed || watch?.isIntact == false }
+    /// How the file was disturbed when a connection last closed, or is now.
+    var disturbance: String? { earlierDisturbance ?? watch?.disturbance }
+
+    /// Keeps the run's position from now on. Returns by how much the file is behind.
+    func track(_ run: String, expected: Int, exists: Bool) async -> Int {
+        options.run = run
+        let outcome = exists ? await use { await $0.position() } : ClientConnection.Outcome(status: .ok)
+        // The first delivery reports a file that cannot be read.
+        let found = outcome.status == .ok ? outcome.position : expected
+        position.store(found, ordering: .relaxed)
+        return max(0, expected - found)
+    }
 
     func take(_ items: [OutgoingItem]) async -> ItemReceipt {
-        if hasLostItsFile { return .refused(SinkError.disturbedReason) }
+        if let disturbance { return .refused(disturbance) }
         let isUpsert = upserts.load(ordering: .relaxed)
         var unsent = stored.isEmpty ? items : items.filter { !stored.contains($0.identity) }
         if isUpsert { unsent = items.currentRows }
         var outcome = ClientConnection.Outcome(status: .ok)
         if !unsent.isEmpty { outcome = await use { [unsent] in await $0.send(unsent) } }
-        if hasLostItsFile { return .refused(SinkError.disturbedReason) }
+        if let disturbance { return .refused(disturbance) }
         if outcome.status != .ok {
             for (item, isStored) in zip(unsent, outcome.stored) where isStored && !isUpsert {
                 stored.insert(item.identity)
@@ -104,6 +123,7 @@ private actor ClientReceiver: ItemReceiver {
         case .ok:
             if !stored.isEmpty { stored.subtract(items.lazy.map(\.identity)) }
             hasDelivered = true
+            position.add(unsent.count, ordering: .relaxed)
             return .taken
         case .unavailable: return .failed(outcome.reason)
         case .rejected: return .unfit(outcome.reason)
@@ -114,7 +134,7 @@ private actor ClientReceiver: ItemReceiver {
 
     func close() async {
         // Closing writes a checkpoint, which would give a file that was cut its length again.
-        wasDisturbed = hasLostItsFile
+        earlierDisturbance = disturbance
         let old = connection.take()
         await old?.close()
     }

@@ -23,8 +23,17 @@ struct DatabaseWatch {
         guard isIntact else { return nil }
     }
 
+    /// The reason for a `SinkError`; nil if the file is intact.
+    var disturbance: String? {
+        guard !isIntact else { return nil }
+        var own = stat()
+        let isWhole = unsafe fstat(file.number, &own) == 0 && own.st_nlink > 0 && own.st_size > 0
+        return isWhole && own.st_size.isMultiple(of: Self.pageBytesMin)
+            ? SinkError.movedReason : SinkError.disturbedReason
+    }
+
     /// A smaller file alone proves nothing, since a user may vacuum it.
-    var isIntact: Bool {
+    private var isIntact: Bool {
         var own = stat()
         var named = stat()
         guard unsafe fstat(file.number, &own) == 0, unsafe stat(path, &named) == 0 else { return false }

@@ -68,6 +68,7 @@ package struct JobSubmission {
     /// The run to follow or continue, in place of a new one.
     package let run: String?
     package let isQuiet: Bool
+    package let isStrict: Bool
     /// Set if the job continues a stopped crawl.
     package let move: CrawlMove?
     fileprivate let job: CrawlJob
@@ -107,7 +108,7 @@ package struct JobSubmission {
         try await send(
             JobSubmission(
                 api: api, keyFile: keyFile, account: nil, name: nil, isDetached: true, run: run,
-                isQuiet: false,
+                isQuiet: false, isStrict: false,
                 move: nil, job: seeds, command: nil))
     }
 }
@@ -194,7 +195,8 @@ extension CrawlCommand {
         try await send(
             JobSubmission(
                 api: api, keyFile: jobOptions.keyFile, account: jobOptions.account, name: jobOptions.name,
-                isDetached: jobOptions.detach, run: jobOptions.attach, isQuiet: reporting.quiet, move: move,
+                isDetached: jobOptions.detach, run: jobOptions.attach, isQuiet: reporting.quiet,
+                isStrict: reporting.strict, move: move,
                 job: move?.job ?? job,
                 command: self))
         return true

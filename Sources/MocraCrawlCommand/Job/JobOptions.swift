@@ -184,6 +184,7 @@ extension JobOption {
     private static let process: [JobOption] = [
         JobOption("quiet") { $0.reporting.quiet },
         JobOption("json") { $0.reporting.json },
+        JobOption("strict") { $0.reporting.strict },
         JobOption("metrics", notOnNode: "the node serves /metrics") { $0.metricsOptions.metrics != nil },
         JobOption("job") { $0.jobOptions.job != nil },
         JobOption("print-job") { $0.jobOptions.printJob },

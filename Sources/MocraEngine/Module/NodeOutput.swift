@@ -34,6 +34,8 @@ public struct NodeOutput: Sendable {
     package var failure: CallbackFailure?
     /// False for a response that is no page of the crawl, so that nothing about it is worth a warning.
     var needsReview = true
+    /// Whether a seed has a type in which its step looks for no links, and was not saved either.
+    var isUnreadType: Bool = false
     /// The step whose sinks take the items, if that is not the step that read this response.
     var itemStep: NodeKey?
     /// Set once the step of a module that tracks changes has parsed the page.

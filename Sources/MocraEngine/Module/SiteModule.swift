@@ -137,6 +137,7 @@ struct SitePage: Node, SitemapReadingNode {
         addItem(of: response, context, isIndexable: isIndexable, added, to: &output)
         // Assets come first, so that one which is also a link is not refused for its host or depth.
         try await features?.followReferences(of: response, &output)
+        output.isUnreadType = response.parent == nil && !response.isHTML && added?.file == nil
         if response.parent == nil, !usesSitemaps { followEntries(of: response, &output) }
         followLinks(of: response, &output)
         return output

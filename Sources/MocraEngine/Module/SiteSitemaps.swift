@@ -178,7 +178,7 @@ struct SiteSitemap: Node {
         }
     }
 
-    fileprivate static func isNamedLikeSitemap(_ url: WebURL) -> Bool {
+    static func isNamedLikeSitemap(_ url: WebURL) -> Bool {
         let target = url.requestTarget.lowercased()
         return target.contains("sitemap")
             || [".xml", ".gz", ".txt", ".rss", ".atom"].contains { target.hasSuffix($0) }

@@ -68,6 +68,7 @@ package struct RunOpening {
             writer.sortable(run.low)
             batch.put(.meta, Self.runKey, writer.bytes)
             batch.put(.meta, Self.defaultsKey, [separatesWork ? 2 : 1])
+            batch.put(.meta, RuleRow.countedKey, [1])
             SuffixListRow.put(&batch)
             IndexState.mark(nil, &batch)
         }
@@ -89,6 +90,8 @@ package struct RunOpening {
         if !isNew, !registered.isEmpty, let warning = try SuffixListRow.mismatch(in: store) {
             counts.counters.warnings.add(warning)
         }
+        counts.counters.rules = try RuleRow.counts(in: store)
+        if !isNew, try store.value(.meta, RuleRow.countedKey) == nil { counts.counters.rules.add(.uncounted) }
         counts.outOfScope = try OutOfScopeHosts(store)
         self.counts = counts
         index = isNew ? IndexState() : try IndexState(store, counts, absent)

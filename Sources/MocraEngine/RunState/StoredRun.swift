@@ -170,6 +170,7 @@ package final class StoredRun: Sendable {
             history.fetches.insert(fetch, at: 0)
             last = fetch.previousLog
         }
+        history.cause = SkipCause.of(history, frontier.counts.counters.rules)
         return history
     }
 

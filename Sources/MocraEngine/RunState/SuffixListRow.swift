@@ -11,6 +11,8 @@ enum SuffixListRow {
         if let value { batch.put(.meta, key, value) }
     }
 
+    static func exists(in store: any Store) throws(StoreError) -> Bool { try store.value(.meta, key) != nil }
+
     /// Nil if the process uses the run's list.
     static func mismatch(in store: any Store) throws(StoreError) -> CrawlWarning? {
         guard try store.value(.meta, key) != value else { return nil }
@@ -19,5 +21,16 @@ enum SuffixListRow {
             cause: "the run began with another public suffix list,"
                 + " so some domains' counts and cookies start again",
             remedy: "in a cluster, give all nodes the same MOCRA_PUBLIC_SUFFIX_LIST")
+    }
+}
+
+extension StoredRun {
+    /// Errors: `corrupt` if a crawl's copy of the public suffix list is incomplete or missing.
+    package static func checkSuffixList(_ directory: String) throws(StoreError) {
+        let list = try PinnedSuffixList(of: directory)
+        // Verification reports a store that cannot be read.
+        let store = try? RunDirectory(directory).openForReading(in: nil)
+        defer { store?.close() }
+        try list.check(isNeeded: store.flatMap { try? SuffixListRow.exists(in: $0) } ?? false)
     }
 }

@@ -64,6 +64,7 @@ public struct RunCounters: Sendable, Equatable {
     /// What modules skipped on purpose, in addition to the URLs that the frontier refused.
     public var skips: [SkipReason: Int] = [:]
     var warnings = WarningTable()
+    package var rules: RuleCounts = RuleCounts()
 
     public init() {}
 
@@ -88,6 +89,7 @@ public struct RunCounters: Sendable, Equatable {
         sum.errors.merge(right.errors) { $0 + $1 }
         sum.skips.merge(right.skips) { $0 + $1 }
         if !right.warnings.isEmpty { sum.warnings.add(contentsOf: right.warnings.sorted) }
+        if sum.rules.isEmpty { sum.rules = right.rules } else { sum.rules.add(contentsOf: right.rules.all) }
         return sum
     }
 }

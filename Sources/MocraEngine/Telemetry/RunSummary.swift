@@ -140,6 +140,7 @@ extension RunSummary: JSONRepresentable {
         Self.write("skipped", sortedSkips, to: &writer)
         if !progress.missingFields.isEmpty { writeMissingFields(to: &writer) }
         writeLedger(to: &writer)
+        writeRules(to: &writer)
         writer.key("slowest_hosts")
         writer.beginArray()
         for host in slowestHosts {
@@ -188,6 +189,17 @@ extension RunSummary: JSONRepresentable {
             writer.field("items", field.items)
             writer.endObject()
         }
+        writer.endArray()
+    }
+
+    private func writeRules(to writer: inout JSONWriter) {
+        let counts: RuleCounts = progress.counters.rules
+        let rules: [RuleCount] = RuleCount.Kind.listed.flatMap(counts.all)
+        guard !rules.isEmpty else { return }
+        if counts[.uncounted].matched > 0 { writer.field("rules_incomplete", true) }
+        writer.key("rules")
+        writer.beginArray()
+        for rule in rules { writer.value(rule) }
         writer.endArray()
     }
 

@@ -69,6 +69,7 @@ extension RunFigures {
         writer.field("pages", pages)
         writer.field("requests", requests)
         writer.field("retries", retries)
+        if let rules { try writer.encode("rules", rules) }
         writer.map("skipped", skipped) { $0.int($1) }
         writer.map("status_classes", statusClasses) { $0.int($1) }
         writer.field("suspended", suspended)

@@ -6,6 +6,16 @@ extension RunRecord {
         identifier.map { RunSummary(run: $0, outcome: outcome, progress: RunProgress(figures)) }
     }
 
+    /// Adds what `RunVerdict` finds to the figures of a sharded run that has ended.
+    mutating func addVerdict() {
+        guard figures.backlog == nil, let verdict = summary.map(RunVerdict.init) else { return }
+        // An earlier coordinator may have added them.
+        let new = verdict.warnings.filter { new in figures.warnings?.contains { $0.code == new.code } != true
+        }
+        if !new.isEmpty { figures.warnings = (figures.warnings ?? []) + new }
+        figures.add(verdict.notices.map(RunFigures.line))
+    }
+
     /// The run's state as an engine's outcome. A failed run counts as cancelled.
     private var outcome: RunOutcome {
         switch state {
@@ -44,6 +54,7 @@ extension RunProgress {
         ledger.dead = counts.dead
         ledger.duplicates = figures.duplicates ?? 0
         counters.wireBytes = figures.wireBytes ?? 0
+        counters.rules = RuleCounts(figures.rules ?? [])
         changes = figures.changes
         inFlight = figures.activity?.inFlight ?? 0
         nextMs = figures.activity?.nextMs

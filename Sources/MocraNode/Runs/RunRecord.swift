@@ -130,6 +130,8 @@ public struct RunFigures: Codable, Sendable, Equatable {
     public var notices: [String] = []
     /// Why the result may be incomplete, totalled across resumes. Nil if there are no warnings.
     public var warnings: [CrawlWarning]?
+    /// As `RuleCounts.brief`.
+    var rules: [RuleCount]?
     /// Nil unless a module tracks changes.
     public var changes: ChangeCounts?
     /// Set for the standing run of a task stream.
@@ -180,8 +182,11 @@ public struct RunFigures: Codable, Sendable, Equatable {
         (changes, backlog) = (progress.changes, progress.backlog)
         bottleneck = progress.bottlenecks.main.map { "\($0)" }
         warnings = progress.warnings.isEmpty ? nil : progress.warnings
-        notices = progress.notices.map { notice in
-            (notice.url.isEmpty ? "" : notice.url + ": ") + "\(notice.kind): \(notice.message)"
-        }
+        rules = counters.rules.brief
+        notices = progress.notices.map(Self.line)
+    }
+
+    static func line(of notice: RunNotice) -> String {
+        (notice.url.isEmpty ? "" : notice.url + ": ") + "\(notice.kind): \(notice.message)"
     }
 }

@@ -76,6 +76,8 @@ private struct Remarks: Codable, Equatable {
     var duplicates: Int?
     var bottleneck: String?
     var activity: RunActivity?
+    /// A member that does not count rules leaves it out, although its shard has pages.
+    var rules: [RuleCount]?
 }
 
 extension RowWriter {
@@ -119,7 +121,8 @@ extension RowWriter {
             backlog: part.totals?.figures.backlog, sweepResult: part.sweepResult,
             interruptedWriters: part.interruptedWriters, wireBytes: part.totals?.figures.wireBytes,
             duplicates: part.totals?.figures.duplicates, bottleneck: part.totals?.figures.bottleneck,
-            activity: part.totals?.figures.activity)
+            activity: part.totals?.figures.activity,
+            rules: part.totals.flatMap { $0.figures.rules ?? ($0.figures.pages > 0 ? [] : nil) })
         blob(remarks == Remarks() ? [] : Array(try JSONEncoder().encode(remarks)))
     }
 
@@ -182,6 +185,8 @@ extension RowReader {
         part.totals?.figures.duplicates = remarks.duplicates
         part.totals?.figures.bottleneck = remarks.bottleneck
         part.totals?.figures.activity = remarks.activity
+        let rules: [RuleCount] = remarks.rules ?? (part.totals?.figures.pages ?? 0 > 0 ? [.uncounted] : [])
+        part.totals?.figures.rules = rules.isEmpty ? nil : rules
         (part.sweepResult, part.interruptedWriters) = (remarks.sweepResult, remarks.interruptedWriters)
         return part
     }

@@ -104,6 +104,7 @@ struct PartTotals: Codable, Sendable, Equatable {
             figures.activity = activity
         }
         add(other.figures.warnings ?? [])
+        figures.rules = RuleCounts((figures.rules ?? []) + (other.figures.rules ?? [])).brief
         figures.backlog = other.figures.backlog?.adding(figures.backlog) ?? figures.backlog
         if let changes = other.figures.changes, figures.changes?.add(changes) == nil {
             figures.changes = changes

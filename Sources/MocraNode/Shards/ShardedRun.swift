@@ -95,6 +95,7 @@ struct ShardedRun {
         guard await writeManifests(end), await postProcess(end) else { return }
         record.state = end.state
         record.reason = end.reason
+        record.addVerdict()
         record.isCancelled = nil
         record.isInPostProcess = nil
         record.markEnded(at: .now())

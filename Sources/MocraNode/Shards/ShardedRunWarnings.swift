@@ -5,21 +5,26 @@ import MocraEngine
 struct ShardedRunWarnings {
     private static let upgradeCode: String = "module_changed"
     private static let lossCode: String = "shard_records_lost"
+    private static let outputCodes: [String] = [
+        CrawlWarning.repeatedItemsCode, CrawlWarning.outputMovedCode, CrawlWarning.outputLostCode,
+    ]
 
     /// By module.
     private var upgrades: [String: CrawlWarning] = [:]
-    /// By sink. Only the engine that has repeated the items knows of them.
-    private var repeats: [String: CrawlWarning] = [:]
+    /// By code and sink. Only the node that has repeated or lost the items knows of them.
+    private var ofOutputs: [[String]: CrawlWarning] = [:]
 
     /// - Parameter earlier: The run's warnings under its last coordinator.
     init(_ earlier: [CrawlWarning]) {
         for warning in earlier where warning.code == Self.upgradeCode { upgrades[warning.subject] = warning }
-        noteRepeats(in: earlier)
+        noteOutputs(in: earlier)
     }
 
-    private mutating func noteRepeats(in warnings: [CrawlWarning]) {
-        for warning in warnings where warning.code == CrawlWarning.repeatedItemsCode {
-            repeats[warning.subject] = .repeatedItems(in: warning.subject)
+    private mutating func noteOutputs(in warnings: [CrawlWarning]) {
+        for var warning in warnings where Self.outputCodes.contains(warning.code) {
+            // Each of the node's shards reports it.
+            warning.count = 1
+            ofOutputs[[warning.code, warning.subject]] = warning
         }
     }
 
@@ -45,10 +50,12 @@ struct ShardedRunWarnings {
                     + " missing or repeated",
                 remedy: "for a complete result, dispatch the run again")
         }
-        noteRepeats(in: others)
-        let own = [Self.upgradeCode, Self.lossCode, CrawlWarning.repeatedItemsCode]
+        noteOutputs(in: others)
+        let own = [Self.upgradeCode, Self.lossCode] + Self.outputCodes
         return others.filter { !own.contains($0.code) }
-            + [upgrades, repeats].flatMap { $0.values.sorted { $0.subject < $1.subject } } + losses
+            + (Array(upgrades.values) + ofOutputs.values).sorted {
+                ($0.code, $0.subject) < ($1.code, $1.subject)
+            } + losses
     }
 }
 

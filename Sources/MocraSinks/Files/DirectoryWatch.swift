@@ -26,6 +26,11 @@ package final class DirectoryWatch: Sendable {
         }
     }
 
+    /// Whether a file has been put there.
+    package var hasFiles: Bool {
+        Self.states.withLock { $0[directory]?[ObjectIdentifier(self)] != State.unused }
+    }
+
     /// What the checks so far have found.
     package var hasLostFiles: Bool {
         Self.states.withLock { $0[directory]?[ObjectIdentifier(self)] == State.lost }

@@ -63,6 +63,14 @@ extension ContentType {
         ([0xFF, 0xD8, 0xFF], "image/jpeg"), (Array("GIF8".utf8), "image/gif"),
     ]
 
+    /// Whether no valid file of this type is empty or begins as HTML does. Servers send HTML as an Office type
+    /// on purpose, because spreadsheets open it.
+    package var promisesBinaryFile: Bool {
+        let group: String = FileType.withMediaType(essence)?.group ?? String(essence.prefix { $0 != "/" })
+        return essence == "application/pdf"
+            || ["image", "audio", "video", "font", "archive"].contains(group) && essence != "image/svg+xml"
+    }
+
     /// The type of a PDF or a common image, by its first bytes.
     package static func sniffed(fileStartingWith bytes: [UInt8]) -> ContentType? {
         signatures.first { bytes.starts(with: $0.bytes) }.flatMap { parse($0.type) }
@@ -71,6 +79,8 @@ extension ContentType {
 
 /// A list of file types, such as `pdf,image,.iso,application/wasm`.
 package struct FileTypes: Sendable {
+    /// As they were written.
+    package let names: [String]
     private var groups: Set<String> = []
     private var extensions: Set<String> = []
     private var mediaTypes: Set<String> = []
@@ -81,7 +91,8 @@ package struct FileTypes: Sendable {
 
     /// Nil if a name is not known.
     package init?(_ names: some Sequence<String>) {
-        for name in names.map({ $0.lowercased() }) {
+        self.names = Array(names)
+        for name in self.names.map({ $0.lowercased() }) {
             let known = FileType.all.filter { $0.group == name || $0.extensions.contains(name) }
             if known.contains(where: { $0.group == name }) { groups.insert(name) }
             if !known.isEmpty {
@@ -98,6 +109,9 @@ package struct FileTypes: Sendable {
             }
         }
     }
+
+    /// - Parameter ending: In lower case, without its dot.
+    package func has(extension ending: String) -> Bool { extensions.contains(ending) }
 
     /// Whether the list names the group or one of its types.
     package func touches(group: String) -> Bool {

@@ -29,6 +29,11 @@ extension FileSink {
 package protocol DatabaseFileSink: Sink {
     /// Nil for a server.
     var databasePath: String? { get }
+    /// The items of the run that the file has confirmed, repeats included. It keeps that number itself.
+    var databasePosition: Int { get }
+
+    /// Compares the file with the position that a run has stored. Call it before the first item.
+    func missingItems(of run: RunIdentifier, at expected: Int) async -> Int
 }
 
 /// What a run knows about one of its outputs when it resumes.

@@ -47,6 +47,12 @@ package struct FileWatch: Sendable {
             guard let status = ownStatus, status.st_nlink == 0 || status.st_size < length else { return }
         } else if isIntact(at: path, comparing) || isIntact(at: resolvedPath, comparing) {
             return
+        } else if let status = ownStatus, status.st_nlink > 0, status.st_size >= length,
+            (try? SealedFile.raw(descriptor, at: sample.offset, count: sample.bytes.count)) ?? sample.bytes
+                == sample.bytes,
+            !isAtPath(status)
+        {
+            throw .refused(place: path.debugDescription, reason: SinkError.movedReason)
         }
         throw .disturbed(path)
     }
@@ -76,6 +82,11 @@ package struct FileWatch: Sendable {
     private var ownStatus: stat? {
         var status = stat()
         return unsafe fstat(descriptor, &status) == 0 ? status : nil
+    }
+
+    private func isAtPath(_ own: stat) -> Bool {
+        var named = stat()
+        return unsafe stat(resolvedPath, &named) == 0 && named.st_ino == own.st_ino
     }
 
     private mutating func takeSample() {
@@ -109,6 +120,10 @@ package struct FileWatch: Sendable {
 extension SinkError {
     package static let disturbedReason: String =
         "it was moved, deleted, cut or replaced while it was open, so items may be missing"
+
+    /// In place of `disturbedReason`, if the file is still whole under another name.
+    package static let movedReason: String =
+        "it was moved while it was open, so items may be missing under this name"
 
     static func disturbed(_ path: String) -> SinkError {
         .refused(place: path == "-" ? "standard output" : path.debugDescription, reason: disturbedReason)

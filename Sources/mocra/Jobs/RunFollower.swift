@@ -50,7 +50,8 @@ struct RunFollower {
         if !submission.isQuiet, record.state == .stopped {
             Terminal.printError("continue with: mocra runs \(id) --resume")
         }
-        if summary.exitCode != ExitError.done { throw ExitError(summary.exitCode) }
+        let code = summary.exitCode(summary.exitCode, isStrict: submission.isStrict)
+        if code != ExitError.done { throw ExitError(code) }
     }
 
     private func waitForEnd() async throws -> RunRecord {

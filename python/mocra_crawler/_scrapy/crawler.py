@@ -12,6 +12,7 @@ from scrapy import Spider, signals
 from scrapy.crawler import Crawler
 from scrapy.settings import Settings
 from scrapy.signalmanager import SignalManager
+from scrapy.spiders import SitemapSpider
 from scrapy.utils.misc import build_from_crawler, load_object
 
 from .components import resolved
@@ -84,11 +85,20 @@ class Signals(SignalManager):
         return errors
 
 
+def _request_robots_files(crawler: Crawler) -> None:
+    """Since Scrapy 2.20, a sitemap spider may wait for the middleware's copy of robots.txt instead."""
+    spider: Any = crawler.spider
+    if isinstance(crawler.spider, SitemapSpider) and getattr(spider, "_obey_robotstxt", False):
+        spider._obey_robotstxt = False
+        crawler.signals.disconnect(spider._robots_parsed, signals.robots_parsed)
+
+
 def create_crawler(kind: type[Spider], settings: Settings, arguments: dict[str, str]) -> Crawler:
     """Follows the order of `Crawler.crawl`: the spider may still change the settings, and then add-ons."""
     crawler = Crawler(kind, settings)
     crawler.signals = Signals(crawler)
     crawler.spider = kind.from_crawler(crawler, **arguments)
+    _request_robots_files(crawler)
     settings = crawler.settings
     crawler.addons.load_settings(settings)
     crawler.stats = load_object(settings["STATS_CLASS"])(crawler)

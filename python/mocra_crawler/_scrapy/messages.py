@@ -19,6 +19,7 @@ from w3lib.encoding import resolve_encoding
 
 from .._data import encode_item, item_value
 from .._frames import Message
+from .._meta import IGNORED
 from .._requests import BaseCodec, paired
 from ..errors import CrawlWarning, SpiderError
 from .implied_headers import Implied
@@ -30,8 +31,8 @@ NO_ERRBACK = "-"
 ALWAYS_SENT = ("Accept", "Accept-Encoding", "User-Agent")
 _SENT = "a request sets the header to None, but mocra sends its default value"
 _SENT_REMEDY = "give it a value, or remove it from DEFAULT_REQUEST_HEADERS if it is there"
-# The keys of `meta` that matter to a download that is not stored.
-_FETCH_KEYS = ("cookiejar", "download_timeout")
+# The keys of `meta` that matter to a download that is not stored, or that get a warning.
+_FETCH_KEYS = ("cookiejar", "download_timeout", *IGNORED)
 _DATES = ScrapyJSONEncoder()
 
 

@@ -6,9 +6,29 @@ package struct FileSaving: Sendable {
     /// How much of a body tells its type.
     static let headBytes: Int = 8
 
+    /// One entry of `types`.
+    typealias WantedType = (name: String, types: FileTypes)
+
+    /// What the rules make of one response.
+    struct Choice {
+        let type: ContentType?
+        let name: FileName
+        let hasType: Bool
+        /// The first of `patterns` that matches.
+        let pattern: TextPattern?
+        let isSaved: Bool
+    }
+
     package var directory: String
     /// Nil: every type but HTML.
-    package var types: FileTypes?
+    package var types: FileTypes? {
+        didSet {
+            wantedTypes = (types?.names ?? []).compactMap { name in FileTypes([name]).map { (name, $0) } }
+            takesPages = types?.touches(group: "html") == true
+        }
+    }
+    private(set) var wantedTypes: [WantedType] = []
+    private var takesPages: Bool = false
     /// If there are any, the URL must match one.
     package var patterns: [TextPattern] = []
     /// Types that are saved whatever `types` and `patterns` say.
@@ -18,19 +38,63 @@ package struct FileSaving: Sendable {
 
     package init(directory: String) { self.directory = directory }
 
+    var mayTakePages: Bool { savesAll || takesPages }
+
+    /// The rules of kind `saveType` that it counts.
+    var typeRules: [String] { savesAll ? [] : types?.names ?? ["*"] }
+
+    static func type(declaredAs declared: String?, head: [UInt8]) -> ContentType? {
+        let type = declared.flatMap(ContentType.parse)
+        return type?.essence ?? binary == binary ? .sniffed(fileStartingWith: head) ?? type : type
+    }
+
+    /// Whether a body that begins like this cannot be a file whose type `promisesBinaryFile`.
+    static func isNoFile(_ head: RawSpan) -> Bool { head.byteCount == 0 || ContentType.sniffsAsHTML(head) }
+
+    /// Nil if the response has no whole body.
+    func choice(for response: borrowing Response) -> Choice? {
+        choice(for: response.url, status: response.status, head: Self.head(of: response)) {
+            response.header($0)
+        }
+    }
+
+    private func choice(for url: WebURL, status: Int, head: [UInt8], header: (String) -> String?) -> Choice? {
+        // Other successful responses have no body, or only a part of one.
+        guard status == 200 || status == 203 else { return nil }
+        let type = Self.type(declaredAs: header("content-type"), head: head)
+        guard type?.isHTML != true || mayTakePages else { return nil }
+        let name = FileName(url, type: type, disposition: header("content-disposition"))
+        let hasType = types?.contains(type, name: name) ?? (type?.isHTML != true)
+        let pattern = hasType ? patterns.first { $0.firstMatch(in: url.href) != nil } : nil
+        let isChosen = hasType && (patterns.isEmpty || pattern != nil)
+        return Choice(
+            type: type, name: name, hasType: hasType, pattern: pattern,
+            isSaved: savesAll || isChosen || assetTypes?.contains(type, name: name) == true)
+    }
+
+    /// The counts for one response.
+    func counts(of choice: Choice, at url: WebURL) -> [RuleCount] {
+        func count(_ kind: RuleCount.Kind, _ rule: String?) -> RuleCount {
+            RuleCount(
+                kind: kind, rule: rule ?? "", matched: rule == nil ? 0 : 1, refused: rule == nil ? 1 : 0,
+                example: url.href)
+        }
+        guard !savesAll else { return [] }
+        guard choice.isSaved else { return [count(choice.hasType ? .saveMatch : .saveType, nil)] }
+        let wanted: [String] = wantedTypes.filter { $0.types.contains(choice.type, name: choice.name) }.map(
+            \.name)
+        return (types == nil ? ["*"] : wanted).map { count(.saveType, $0) }
+            + (choice.pattern.map { [count(.saveMatch, $0.description)] } ?? [])
+    }
+
     /// A writer for the body; nil if it is not to be saved.
     ///
     /// - Parameter head: The first bytes of the body.
     func writer(for url: WebURL, status: Int, head: [UInt8], header: (String) -> String?) -> FileWriter? {
-        // Other successful responses have no body, or only a part of one.
-        guard status == 200 || status == 203 else { return nil }
-        var type = header("content-type").flatMap(ContentType.parse)
-        if type?.essence ?? Self.binary == Self.binary { type = .sniffed(fileStartingWith: head) ?? type }
-        let name = FileName(url, type: type, disposition: header("content-disposition"))
-        let isChosen =
-            (types?.contains(type, name: name) ?? (type?.isHTML != true))
-            && (patterns.isEmpty || patterns.contains { $0.firstMatch(in: url.href) != nil })
-        guard savesAll || isChosen || assetTypes?.contains(type, name: name) == true else { return nil }
+        guard let choice = choice(for: url, status: status, head: head, header: header), choice.isSaved,
+            unsafe choice.type?.promisesBinaryFile != true || !Self.isNoFile(head.span.bytes)
+        else { return nil }
+        let name = choice.name
         // Some servers declare a .gz file's own compression as its encoding, which the client has removed.
         let isDecoded =
             header("content-encoding")?.contains("gzip") == true && !head.starts(with: [0x1F, 0x8B])
@@ -57,9 +121,7 @@ package struct FileSaving: Sendable {
         if let file = response.download.savedFile { return file }
         if let file = response.savedCopy { return file }
         guard !response.isTruncated else { return nil }
-        let head = response.withBody { body in
-            unsafe body.withUnsafeBytes { unsafe Array($0.prefix(Self.headBytes)) }
-        }
+        let head = Self.head(of: response)
         guard
             let writer = writer(
                 for: response.url, status: response.status, head: head, header: { response.header($0) })
@@ -69,6 +131,10 @@ package struct FileSaving: Sendable {
         } catch {
             throw .file(error)
         }
+    }
+
+    private static func head(of response: borrowing Response) -> [UInt8] {
+        response.withBody { body in unsafe body.withUnsafeBytes { unsafe Array($0.prefix(512)) } }
     }
 }
 

@@ -21,12 +21,15 @@ final class URLFilter: Sendable {
     final class Patterns: Sendable {
         let include: [URLPatterns]
         let exclude: [URLPatterns]
+        /// About the include patterns that no URL can match.
+        let warning: CrawlWarning?
 
         /// Nil without any.
         fileprivate init?(include: [URLPatterns], exclude: [URLPatterns]) {
             self.include = include.filter { !$0.isEmpty }
             self.exclude = exclude.filter { !$0.isEmpty }
             if self.include.isEmpty, self.exclude.isEmpty { return nil }
+            warning = .unmatchable(includes: include.flatMap(\.patterns))
         }
 
         /// - Parameter spelling: Another spelling of the URL. A pattern may match either.
@@ -96,5 +99,17 @@ final class URLFilter: Sendable {
     func allows(_ url: WebURL) -> Bool {
         let href = url.href
         return current?.match(href.utf8.span).isAllowed ?? true
+    }
+}
+
+extension CrawlWarning {
+    /// Nil if each of the include patterns can match a URL.
+    package static func unmatchable(includes: [TextPattern]) -> CrawlWarning? {
+        let wrong: [TextPattern] = includes.filter { !$0.mayMatchURL }
+        guard let first = wrong.first else { return nil }
+        return CrawlWarning(
+            code: "include_unmatchable", count: wrong.count, example: first.description,
+            cause: "an --include pattern can match no URL, because ^ stands for the start of http or https",
+            remedy: "remove the ^, or write ^https?://[^/]+ before a path")
     }
 }

@@ -5,7 +5,7 @@
 ///
 /// ```
 /// meta row "counts/" | partition (4 bytes): as "counts"
-/// meta row of a warning | partition (4 bytes): as that warning
+/// meta row of a warning or a rule | partition (4 bytes): as that row
 /// ```
 struct PartitionRows {
     private static let prefix = "counts"
@@ -46,11 +46,11 @@ struct PartitionRows {
         (total, keys) = (found.isEmpty ? nil : sum, found.filter { $0 != StoredCounts.key })
     }
 
-    /// Deletes the rows of partitions other than 0 and writes the warnings' totals. The caller writes the
+    /// Deletes the rows of partitions other than 0 and writes the totals of warnings and rules. The caller writes the
     /// counters' total in the same batch.
     static func merge(in store: any Store) throws(StoreError) -> StoreBatch {
         var batch = StoreBatch()
-        for name in [prefix, WarningRow.prefix] {
+        for name in [prefix, WarningRow.prefix, RuleRow.prefix] {
             try store.scanMeta(name) { key, _ in
                 batch.delete(.meta, key)
                 return true
@@ -58,6 +58,9 @@ struct PartitionRows {
         }
         for warning in try WarningRow.table(in: store).sorted {
             batch.put(.meta, WarningRow.key(warning), WarningRow.value(warning))
+        }
+        for rule in try RuleRow.counts(in: store).all {
+            batch.put(.meta, RuleRow.key(rule), RuleRow.value(rule))
         }
         return batch
     }

@@ -17,6 +17,8 @@ struct OutputCheck {
     private(set) var restartedArchives: [String] = []
     /// The outputs whose open file was gone, and which start again.
     private(set) var restartedOutputs: [String] = []
+    /// The rotated outputs that have neither their manifest nor their last finished part.
+    private(set) var lostParts: [String] = []
     let sinks: [(name: String, sink: any Sink)]
     private var parts: [String: [FinishedPart]] = [:]
     private var earlier: [String: OutputRecord] = [:]
@@ -86,6 +88,31 @@ struct OutputCheck {
         }
     }
 
+    var databases: [(String, any DatabaseFileSink)] {
+        sinks.compactMap { name, sink in
+            (sink as? any DatabaseFileSink).flatMap { $0.databasePath == nil ? nil : (name, $0) }
+        }
+    }
+
+    /// Compares each database file with its position. Call it after `run`.
+    mutating func checkDatabases(restarts: Bool) async throws(EngineError) {
+        for (name, database) in databases {
+            let missing = await database.missingItems(
+                of: opening.run, at: records[name]?.databasePosition ?? 0)
+            records[name]?.databasePosition = database.databasePosition
+            guard missing > 0, !restartedOutputs.contains(name) else { continue }
+            guard restarts else {
+                throw .sink(
+                    .refused(
+                        place: (database.databasePath ?? name).debugDescription,
+                        reason:
+                            "it lacks the last \(HumanText.count(missing, "row")) that the crawl wrote: restore"
+                            + " it together with its -wal file"))
+            }
+            restartedOutputs.append(name)
+        }
+    }
+
     private var absentNames: [String] {
         Set(records.keys).union(position.sinks.keys).subtracting(sinks.map(\.name) + [NoSink().name]).sorted()
     }
@@ -97,7 +124,9 @@ struct OutputCheck {
             ? counters.pages : max(0, counters.items - waiting.reduce(0) { $0 + $1.count })
     }
 
-    private func check(_ sink: any Sink, _ name: String, _ record: inout OutputRecord, _ waiting: [ItemBatch])
+    private mutating func check(
+        _ sink: any Sink, _ name: String, _ record: inout OutputRecord, _ waiting: [ItemBatch]
+    )
         throws(SinkError)
     {
         if sink is any DatabaseFileSink, let path = lostFile(of: sink, record) {
@@ -137,6 +166,12 @@ struct OutputCheck {
             isOwnFile && ownFilesMayBeAhead || ![0, Self.boot].contains(record.boot)
             || amendsItems && !waiting.isEmpty
         try files.requireOwnManifest()
+        if let last = parts[name]?.last,
+            !([files.path(last.number)] + PartManifest.paths(of: files.path)).contains(
+                where: OutputFiles.exists)
+        {
+            lostParts.append(name)
+        }
         try sink.check(
             OutputClaim(end: end, wholeDigest: isRecorded ? record.wholeDigest : nil, mayBeAhead: mayBeAhead)
             {

@@ -28,6 +28,13 @@ struct OutputRecord: Sendable {
     var home: String = ""
     var end: FileEnd?
 
+    /// As `DatabaseFileSink.databasePosition`, or 0 if an earlier version stored none. A database is never
+    /// written again as a whole, so this shares the place of `wholeDigest`.
+    var databasePosition: Int {
+        get { Int(clamping: wholeDigest) }
+        set { wholeDigest = UInt64(newValue) }
+    }
+
     init(isArchive: Bool) { self.isArchive = isArchive }
 
     static func key(_ name: String) -> [UInt8] { Array("\(prefix)/\(name)".utf8) }

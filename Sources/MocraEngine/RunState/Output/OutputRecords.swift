@@ -9,6 +9,8 @@ final class OutputRecords: Sendable {
     private let records: Mutex<[String: OutputRecord]>
     private let restartedArchives: [String]
     private let restartedOutputs: [String]
+    private let lostParts: [String]
+    private let databases: [String: any DatabaseFileSink]
     private let archives: [WARCSink]
     private let writer: StoreWriter
 
@@ -17,6 +19,8 @@ final class OutputRecords: Sendable {
         records = Mutex(check.records)
         restartedArchives = check.restartedArchives
         restartedOutputs = check.restartedOutputs
+        lostParts = check.lostParts
+        databases = Dictionary(uniqueKeysWithValues: check.databases)
         archives = check.sinks.compactMap { $0.sink as? WARCSink }
         self.writer = writer
         var batch = check.changes
@@ -36,6 +40,7 @@ final class OutputRecords: Sendable {
         change(name, &batch) { record in
             record.items += items
             record.end = files?.end
+            if let database = databases[name] { record.databasePosition = database.databasePosition }
         }
     }
 
@@ -84,10 +89,12 @@ final class OutputRecords: Sendable {
         let restarted = restartedOutputs.map {
             CrawlWarning(
                 code: CrawlWarning.outputRestartedCode, subject: SinkNames.subject(of: $0),
-                cause: "its file was moved away or emptied, so it starts again without the earlier items",
+                cause:
+                    "its file was moved away or has lost rows, so it starts again without the earlier items",
                 remedy: "read it together with the earlier file; without that, crawl again")
         }
-        return unsorted + restarted + incompleteOutputs(counters)
+        let lost = lostParts.map { CrawlWarning.directoryLost(SinkNames.subject(of: $0)) }
+        return unsorted + restarted + lost + incompleteOutputs(counters)
     }
 
     private func incompleteOutputs(_ counters: RunCounters) -> [CrawlWarning] {
@@ -123,6 +130,14 @@ extension CrawlWarning {
     package static let outputRestartedCode: String = "output_restarted"
     fileprivate static let otherOutputsRemedy: String =
         "read it together with the other outputs, or crawl again with all of them"
+
+    /// Finished files may have been shipped on purpose, so only the start that finds them gone says so.
+    static func directoryLost(_ place: String) -> CrawlWarning {
+        CrawlWarning(
+            code: "output_directory_lost", subject: place,
+            cause: "the files from before this resume are all gone, and are not written again",
+            remedy: "unless you have moved them on purpose, restore them or crawl again with --fresh")
+    }
 }
 
 extension RunProgress {

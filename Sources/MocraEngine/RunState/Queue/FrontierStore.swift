@@ -470,6 +470,13 @@ final class FrontierStore: @unchecked Sendable {
             for warning in delta.warnings.sorted { warn(warning, &batch) }
             delta.warnings = WarningTable()
         }
+        for rule in delta.rules.all {
+            let total = counts.counters.rules.add(rule)
+            batch.put(
+                .meta, RuleRow.key(total) + PartitionRows.suffix(outbox.router.partition),
+                RuleRow.value(total))
+        }
+        if !delta.rules.isEmpty { delta.rules = RuleCounts() }
         counts.counters = counts.counters + delta
         row.removeAll()
         counts.write(to: &row)

@@ -31,6 +31,8 @@ package struct URLHistory: Sendable {
     var isDeferred: Bool = false
     /// Whether it was put behind its host's other URLs.
     var isDemoted: Bool = false
+    /// Why it was skipped, if the run knows more than its `SkipReason` says.
+    var cause: String?
     /// The URL's domain.
     var domain: DomainSummary?
 
@@ -97,7 +99,8 @@ package struct URLHistory: Sendable {
         case .done:
             fetches.last.flatMap { $0.isWithheld ? "withheld: \(HumanText.printable($0.message))" : nil }
                 ?? "done"
-        case .filtered(let reason): "not fetched: \(reason.rawValue) (\(reason.explanation))"
+        case .filtered(let reason):
+            "not fetched: \(reason.rawValue) (\(cause.map { HumanText.printable($0) } ?? reason.explanation))"
         case .dead(let kind): "dead-lettered: \(kind.rawValue)"
         }
     }
@@ -119,6 +122,7 @@ extension URLHistory: JSONRepresentable {
         case .filtered(let reason):
             writer.field("fate", "filtered")
             writer.field("reason", reason.rawValue)
+            if let cause { writer.field("cause", cause) }
         case .dead(let kind):
             writer.field("fate", "dead")
             writer.field("reason", kind.rawValue)

@@ -65,6 +65,7 @@ final class InMemoryCommitPath: CommitPath {
             context.telemetry.events.tell(.items(leases.eventPage(page.id), count: items.count))
         }
         statistics.count(page.output)
+        statistics.count(page.ruleCounts)
         let entry = page.entry
         // Before the links are queued, so that this lane starts none of them.
         if page.output.stopsRun { control.stopRun() }
@@ -76,7 +77,7 @@ final class InMemoryCommitPath: CommitPath {
         if !page.output.isFinished, let source = items.source {
             let candidates = builder.candidates(
                 of: page.output, from: entry, RequestLineages(parent: source.page), seen: &queue.frontier)
-            statistics.count(candidates.errors)
+            statistics.count(candidates)
             queue.countVotes(of: page, for: candidates.outbound)
             route(candidates.found)
             page.onDiscovery?(
@@ -93,7 +94,7 @@ final class InMemoryCommitPath: CommitPath {
     ) -> Bool {
         let candidates = builder.candidates(
             requests, from: RequestSource(input), lineages, seen: &queue.frontier)
-        statistics.count(candidates.errors)
+        statistics.count(candidates)
         route(candidates.found)
         return true
     }

@@ -130,11 +130,12 @@ final class PersistentCommitPath: CommitPath {
         if !page.output.isFinished {
             candidates = links(of: page, RequestLineages(parent: source.page))
             routed = router.route(page, from: entry)
-            statistics.count(candidates.errors)
+            statistics.count(candidates)
             statistics.count(routed)
             votes = queue.countVotes(of: page, for: candidates.outbound)
         }
         statistics.count(page.output)
+        statistics.count(page.ruleCounts)
         if let redirect = page.next {
             candidates.found.insert(builder.candidate(redirect, depth: entry.depth), at: 0)
         }
@@ -186,7 +187,7 @@ final class PersistentCommitPath: CommitPath {
     ) async -> Bool {
         var listed = ListedURLs()
         let candidates = builder.candidates(requests, from: RequestSource(input), lineages, seen: &listed)
-        statistics.count(candidates.errors)
+        statistics.count(candidates)
         do throws(StoreError) {
             guard try await announce(origins, module: input.moduleIndex) else { return false }
             let refused = try await durable.steps.complete(

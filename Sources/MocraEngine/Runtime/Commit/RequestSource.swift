@@ -50,6 +50,9 @@ struct FoundRequests {
     var outside: OutsideLinks?
     /// The URL patterns that judge these requests.
     var patterns: URLFilter.Patterns?
+    /// Whether no page has led to them.
+    var isOfSeeds: Bool = false
+    var tally: LinkTally = LinkTally()
     /// The number of duplicates that were dropped.
     var known = 0
     /// The links to other hosts, duplicates included, if domains have weights.

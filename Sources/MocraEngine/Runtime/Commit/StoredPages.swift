@@ -11,10 +11,10 @@ struct StoredPages {
         _ statistics: LaneStatistics
     ) {
         var record: FetchRecord?
-        if page.rules?.logsRefusals == true || page.record.status > 0 {
+        if page.rules?.logsRefusals == true || page.record.status > 0 || lacksRobots {
             record = page.record
             record?.error = ErrorKind(rawValue: reason.rawValue) ?? .scope
-            record?.message = reason.explanation
+            record?.message = lacksRobots ? SkipCause.unreadRobots : reason.explanation
         }
         let commit = makeCommit(page.entry, .filtered(reason), record, &frontier, statistics)
         (commit.changes, commit.participant) = (page.changes, page.participant)

@@ -39,6 +39,13 @@ final class LaneStatistics {
 
     func count(_ gaps: PageGaps) { counters.warnings.add(contentsOf: gaps.warnings) }
 
+    func count(_ rules: [RuleCount]) { counters.rules.add(contentsOf: rules) }
+
+    func count(_ found: borrowing FoundRequests) {
+        count(found.errors)
+        count(found.tally.counts)
+    }
+
     func count(_ errors: [StepError]) {
         for error in errors {
             count(.generate)

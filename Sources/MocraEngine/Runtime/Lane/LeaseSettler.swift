@@ -75,6 +75,7 @@ final class LeaseSettler {
             settle(attempt, .deadLetter(.generate, reason.explanation))
         case .filter(let reason):
             statistics.count(attempt.gaps)
+            statistics.count(attempt.ruleCounts)
             // A task that is withdrawn has its own result, or goes to another node.
             if attempt.page.isStart, attempt.entry.startedAt == nil || reason != .budget,
                 attempt.participant == nil || reason != .withdrawn
@@ -159,6 +160,7 @@ final class LeaseSettler {
         attempt.record.message =
             isInStep ? "module \"\(page.module)\", step \"\(page.node)\": \(message)" : message
         statistics.count(attempt.gaps)
+        statistics.count(attempt.ruleCounts)
         countFailure(attempt, kind, attempt.record.message, isNoted: isInStep || attempt.page.isStart)
         guard let store else { return }
         store.pages.fail(attempt, kind, &queue.frontier, statistics)

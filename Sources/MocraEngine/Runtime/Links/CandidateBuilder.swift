@@ -56,6 +56,12 @@ final class CandidateBuilder: Sendable {
         outside: OutsideLinks? = nil, seen: inout some SeenFilter
     ) -> FoundRequests {
         var result = FoundRequests(outside: outside, patterns: rules.filter.current)
+        result.isOfSeeds = source.parent == nil
+        if result.patterns != nil {
+            result.tally = LinkTally(
+                seed: source.stayDepth == 0 ? source.parent : nil,
+                wantedTypes: modules[source.module].nodes[0].rules?.saving?.wantedTypes ?? [])
+        }
         var lineages = lineages
         let nodeIndices = modules[source.module].nodeIndices
         for (index, request) in requests.enumerated() {
@@ -67,7 +73,7 @@ final class CandidateBuilder: Sendable {
                 }
                 node = index
             }
-            var pending = pending(request, node: node, from: source)
+            var pending = pending(request, node: node, from: source, &result)
             if let input = source.input {
                 urlRules.ownership.assign(
                     &pending.request, toInput: input, laps: source.laps, module: source.module)
@@ -130,7 +136,7 @@ final class CandidateBuilder: Sendable {
             let start = exchange(&end, with: ends.isEmpty ? 0 : ends[index])
             let url = urls.span.extracting(Int(start)..<Int(end))
             guard end > start, rules.keepsPlain(url), seeds?.contains(href: url) != true else {
-                let pending = pending(Request(links[index].url), node: source.node, from: source)
+                let pending = pending(Request(links[index].url), node: source.node, from: source, &result)
                 add(pending, depth: source.depth, to: &result, &seen)
                 continue
             }
@@ -138,6 +144,7 @@ final class CandidateBuilder: Sendable {
             let link = PlainLinks.Link(
                 identity: identity, start: start, end: end, position: result.found.count)
             let verdict = rules.verdict(on: url, after: host, patterns)
+            result.tally.add(verdict, on: url)
             if staysBytes, verdict.refusal == host.refusal {
                 allowed.append(link, at: index, of: links.count)
             } else if staysBytes, verdict.refusal == .filter {
@@ -147,18 +154,21 @@ final class CandidateBuilder: Sendable {
             {
                 result.known += 1
             } else {
-                let pending = pending(Request(links.target(at: index)), node: source.node, from: source)
+                let pending = pending(
+                    Request(links.target(at: index)), node: source.node, from: source, &result)
                 result.found.append(candidate(pending, identity, depth: source.depth, verdict))
             }
         }
         func plainLinks(_ group: PlainGroup, _ verdict: LinkRules.Verdict) -> PlainLinks? {
             guard let identity = group.links.first?.identity else { return nil }
-            let pending = pending(Request(links.target(at: group.first)), node: source.node, from: source)
+            let pending = pending(
+                Request(links.target(at: group.first)), node: source.node, from: source, &result)
             let template = candidate(pending, identity, depth: source.depth, verdict)
             return PlainLinks(template: template, urls: urls, links: group.links)
         }
-        result.plain = plainLinks(allowed, host)
-        result.excluded = plainLinks(excluded, LinkRules.Verdict(role: host.role, refusal: .filter))
+        let plain = plainLinks(allowed, host)
+        let refused = plainLinks(excluded, LinkRules.Verdict(role: host.role, refusal: .filter))
+        (result.plain, result.excluded) = (plain, refused)
     }
 
     private func add(
@@ -170,6 +180,7 @@ final class CandidateBuilder: Sendable {
         let isOutbound = politeness.weights != nil && url.host != pending.parent?.host
         if identity != nil, let seed = streamedSeed(for: pending) { (pending, depth) = (seed, 0) }
         let verdict = verdict(on: pending, depth, result.patterns)
+        count(verdict, on: pending, &result)
         // Only the link's own shard knows whether a seed's redirect has brought its host into scope.
         let mayBeDropped =
             verdict.refusal != .scope || !urlRules.mayBeInOtherScope(url, foundOn: pending.parent)
@@ -188,15 +199,32 @@ final class CandidateBuilder: Sendable {
         }
     }
 
+    @inline(__always)
+    private func count(
+        _ verdict: LinkRules.Verdict, on pending: borrowing PendingRequest, _ result: inout FoundRequests
+    ) {
+        let href = pending.request.url.href
+        let isPage = verdict.role == .beyondScope ? pending.nodeIndex == 0 : verdict.role.obeysPatterns
+        result.tally.add(verdict, on: href.utf8.span, isPage: isPage)
+        guard let patterns = result.patterns, pending.isStart, pending.nodeIndex == 0,
+            patterns.match(href.utf8.span, onlyExcludes: true).exclude != nil
+        else { return }
+        // A link to a streamed seed has become that seed, which its list counts.
+        if result.isOfSeeds { result.tally.add(.excludedSeeds, matched: 1, href.utf8.span) }
+    }
+
     private func isFiltered(_ url: WebURL) -> Bool {
         filteredLane == nil || RunContext.lane(of: url, count: laneCount) == filteredLane
     }
 
-    private func pending(_ request: Request, node: Int, from source: RequestSource) -> PendingRequest {
+    private func pending(
+        _ request: Request, node: Int, from source: RequestSource, _ result: inout FoundRequests
+    ) -> PendingRequest {
         var request = request
         let route = request.url.route
         if let shorter = rules.droppingParameters(of: request.url), isLink(request, node: node, from: source)
         {
+            result.tally.add(request.url, shortenedTo: shorter, by: rules.droppingRules(for: request.url))
             request.url = shorter
         }
         rules.normalize(&request, isFromPage: source.parent != nil)

@@ -29,6 +29,8 @@ final class LinkRules: Sendable {
     private let scopes: [CrawlScope]
     /// The query parameters that links lose. Nil for none.
     private let droppedParameters: URLTrackingParameters?
+    /// The same, one at a time.
+    private let droppingRules: [(rule: String, parameters: URLTrackingParameters)]
 
     init(
         _ settings: FrontierConfiguration, _ filter: URLFilter, scopes: [CrawlScope],
@@ -44,6 +46,7 @@ final class LinkRules: Sendable {
         self.scopes = scopes
         let dropped: [String] = settings.droppedParameters
         droppedParameters = dropped.isEmpty ? nil : URLTrackingParameters(dropped)
+        droppingRules = dropped.map { ($0, URLTrackingParameters([$0])) }
     }
 
     // MARK: Canonical form
@@ -53,6 +56,13 @@ final class LinkRules: Sendable {
         guard let droppedParameters, url.query != nil else { return nil }
         let shorter = url.canonicalized(.trackingParameters, tracking: droppedParameters)
         return shorter == url ? nil : shorter
+    }
+
+    /// The entries of `frontier.drop_parameters` that take a parameter from the URL.
+    func droppingRules(for url: WebURL) -> [String] {
+        guard droppingRules.count > 1 else { return droppingRules.map(\.rule) }
+        let names: [String] = (url.query ?? "").split(separator: "&").map { String($0.prefix { $0 != "=" }) }
+        return droppingRules.filter { names.contains(where: $0.parameters.contains) }.map(\.rule)
     }
 
     /// Gives a request its canonical URL.

@@ -42,6 +42,8 @@ final class Attempt: @unchecked Sendable {
     var next: PendingRequest?
     /// Warnings about what the page's output lacks. They are dropped if the attempt leaves the page queued.
     var gaps: PageGaps = PageGaps()
+    /// What the user's rules have made of the page. Like `gaps`, they count once the page has ended.
+    var ruleCounts: [RuleCount] = []
     /// Rows for the commit that ends the page as done, skipped or failed. An in-memory run ignores them.
     var changes: [FeatureChange<Void>] = []
     /// Decides which of the page's links are new, in place of the run's seen set. It needs a persistent run.

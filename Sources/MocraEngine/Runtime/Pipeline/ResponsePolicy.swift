@@ -112,7 +112,9 @@ final class ResponsePolicy {
                 statistics.alert(attempt.url, nil, Self.message(status))
             }
         case .fail(let failure, let isDeadLetter):
-            attempt.gaps.add(.tooManyRedirects(attempt.url, limit: retries.classifier.maxRedirects))
+            if failure.kind == .redirectLoop {
+                attempt.gaps.add(.tooManyRedirects(attempt.url, limit: retries.classifier.maxRedirects))
+            }
             if isDeadLetter, leases.keepsDeadLetter(attempt.id) {
                 verdict = .deadLetter(failure.kind, failure.message)
                 break

@@ -44,6 +44,7 @@ struct RunReporter: Sendable {
         if (context.lifeCycle as? ShardLifeCycle)?.part.shards.isHome != false {
             progress.seedsUnread = await context.seeds.progress.unreadCount(
                 of: context.modules, durable: context.durable)
+            if let warning = context.plan.filter.current?.warning { progress.counters.warnings.add(warning) }
         }
         progress.missingFields = context.telemetry.fieldWatch.report()
         progress.suspended = context.storage.suspensions.waiting
@@ -75,6 +76,12 @@ struct RunReporter: Sendable {
                 .seedsUnread(
                     progress.seedsUnread, outcome: summary.outcome,
                     directory: context.durable == nil ? nil : context.plan.configuration.node.dataDirectory))
+        }
+        // The coordinator checks the sum of a run's shards.
+        if !(context.lifeCycle is ShardLifeCycle), !context.plan.isStanding {
+            let verdict = RunVerdict(summary)
+            summary.progress.counters.warnings.add(contentsOf: verdict.warnings)
+            summary.progress.notices += verdict.notices
         }
         return summary
     }

@@ -122,7 +122,7 @@ struct RunStateOpener {
             throw DescriptorLimit.cause(of: error)
         }
         do throws(EngineError) {
-            if !lifeCycle.isReplicated { try checkOutputs(&state) }
+            if !lifeCycle.isReplicated { try await checkOutputs(&state) }
             try await resumeSinks(state)
         } catch {
             await state.close()
@@ -154,7 +154,7 @@ struct RunStateOpener {
             + (saved + options.outputDirectories).filter { FilePaths.urlScheme(of: $0) == nil }
     }
 
-    private func checkOutputs(_ state: inout RunState) throws(EngineError) {
+    private func checkOutputs(_ state: inout RunState) async throws(EngineError) {
         var check: OutputCheck
         do throws(StoreError) {
             check = try OutputCheck(
@@ -165,6 +165,7 @@ struct RunStateOpener {
         }
         do throws(EngineError) {
             try check.run(restarts: configuration.store.restartsOutputs)
+            try await check.checkDatabases(restarts: configuration.store.restartsOutputs)
         } catch {
             options.onOutputsRefused?()
             throw error

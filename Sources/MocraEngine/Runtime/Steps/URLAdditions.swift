@@ -58,6 +58,7 @@ final class URLAdditions {
         var listed = ListedURLs()
         let candidates = CandidateBuilder(context, filtersOnlyLane: nil)
             .candidates(requests, from: RequestSource(module: 0, node: 0), nil, seen: &listed)
+        statistics.count(candidates.tally.counts)
         do throws(StoreError) {
             let admission = try await durable.requeues.add(
                 queue.frontier.admission.withRefusals(candidates.found), known: candidates.known,

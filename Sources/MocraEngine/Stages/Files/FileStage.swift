@@ -22,7 +22,9 @@ final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
             saving, keepsBodies: rules.readsSavedBodies || context.plan.recordsResponses,
             context.limits.fetch,
             fileBytesMax: context.plan.configuration.download.maxFileSizeBytes,
-            mayStream: usage?.streamingRule(for: attempt), patience: context.outputs.patience,
+            mayStream: SavedFileStage.streamingRule(
+                after: usage?.streamingRule(for: attempt), context.politeness.pageRobots[attempt.module]),
+            patience: context.outputs.patience,
             delayMs: attempt.host.update { $0.politeness.distanceMs },
             isOvertime: { [context] in context.stopCause == .maxTime },
             fail: { [context] in context.fail(.sink($0)) })

@@ -74,6 +74,10 @@ struct RunRoutes: RouteGroup {
         .init("severity", .choice(["warning", "limit", "refused"])), .init("count", .integer(nil)),
         .init("example", .string), .init("cause", .string), .init("remedy", .string),
     ])
+    private static let rule: APISchema = .object([
+        .init("kind", .string), .init("rule", .string), .init("matched", .integer(nil)),
+        .init("refused", .integer(nil)), .init("example", .string),
+    ])
     private static let run: APISchema = .object([
         .init("id", .string), .init("modules", .array(.string)),
         .init("origin", .choice(["api", "schedule", "start"])), .init("account", .string),
@@ -106,6 +110,7 @@ struct RunRoutes: RouteGroup {
                 .init("ledger", counts), .init("suspended", .integer(nil)),
                 .init("notices", .array(.string)), .init("warnings", .array(warning), isRequired: false),
                 .init("changes", counts, isRequired: false), .init("backlog", counts, isRequired: false),
+                .init("rules", .array(rule), isRequired: false),
                 .init("bottleneck", .string, isRequired: false),
                 .init("activity", RunActivity.schema, isRequired: false),
             ])),

@@ -1,0 +1,95 @@
+"""A run notices what its outputs and its state have lost."""
+
+import json
+import shutil
+import sqlite3
+import subprocess
+from contextlib import closing
+
+import pytest
+from Content.sites import FAST, Site, article, run, wait_until, warnings
+from Jobs import support as jobs
+
+
+def chain(lab):
+    pages = {f"/{n}": article(f"page {n}", more=f"<a href=/{n + 1}>next</a>" * (n < 29)) for n in range(30)}
+    return Site(lab, pages)
+
+
+def begin(lab, *flags):
+    run(lab, "crawl", chain(lab).url + "/0", *FAST, "--state", "state", "--max-pages", "10", *flags, code=4)
+
+
+def resume(lab, pages, code):
+    return run(lab, "crawl", "--resume", "state", "--max-pages", pages, "--json", code=code)
+
+
+def test_an_older_copy_of_a_sqlite_output_fails_the_resume(lab):
+    begin(lab, "-o", "rows.sqlite")
+    shutil.copy(lab.directory / "rows.sqlite", lab.directory / "older")
+    resume(lab, 20, 4)
+    shutil.copy(lab.directory / "older", lab.directory / "rows.sqlite")
+    assert "rows.sqlite" in resume(lab, 100, 5).stderr
+
+
+def test_a_consumer_may_delete_the_rows_of_a_sqlite_output(lab):
+    begin(lab, "-o", "rows.sqlite")
+    with closing(sqlite3.connect(lab.directory / "rows.sqlite")) as database:
+        with database:
+            database.execute("DELETE FROM items")
+        assert not json.loads(resume(lab, 100, 0).stdout)["warnings"]
+        assert database.execute("SELECT count(*) FROM items").fetchone() == (20,)
+
+
+@pytest.mark.parametrize("flags", ["--markdown-dir out -o rows.jsonl", "-o out/part.jsonl --rotate 1kB"])
+def test_a_lost_directory_warns_once(lab, flags):
+    begin(lab, *flags.split())
+    shutil.rmtree(lab.directory / "out")
+    assert "output_directory_lost" in warnings(json.loads(resume(lab, 20, 4).stdout))
+    assert warnings(json.loads(resume(lab, 100, 0).stdout)).get("output_directory_lost", 1) == 1
+
+
+@pytest.mark.parametrize(("action", "code", "warning"), [("delete", 3, "lost"), ("rename", 0, "moved")])
+def test_a_sharded_run_reports_what_became_of_its_file(lab, action, code, warning):
+    config = {"sinks": [{"type": "jsonl", "path": f"{lab.directory}/rows-{{run}}.jsonl"}]}
+    fleet, site = jobs.Fleet(lab, config, size=1, shards=2), chain(lab)
+
+    def disturb(request):
+        if request.path == "/15" and request.path not in site.paths:
+            (file,) = lab.directory.glob("rows-*.jsonl")
+            wait_until("the first rows", lambda: file.read_text().count("\n") >= 15)
+            file.unlink() if action == "delete" else file.rename(lab.directory / "kept")
+
+    site.observers.append(disturb)
+    summary = jobs.summary(fleet.submit(site.url + "/0", "--json"), code)
+    assert {one for one in warnings(summary) if one.startswith("output_")} == {f"output_{warning}"}
+
+
+@pytest.mark.parametrize("harm", ["delete", "empty", "cut"])
+def test_verify_reports_each_harm_that_a_resume_would_refuse_or_misread(lab, harm):
+    site = chain(lab)
+    (lab.directory / "seeds").write_text(site.url + "/0\n")
+    flags = [*FAST, "--from", "seeds", "--state", "state", "-o", "rows.jsonl", "--max-pages", "10"]
+    run(lab, "crawl", *flags, code=4)
+    resume(lab, 20, 4)
+    state, good, rows = (lab.directory / name for name in ("state", "good", "rows.jsonl"))
+    shutil.copytree(state, good)
+    written, intact = rows.read_bytes(), []
+    for name in sorted(path.relative_to(good) for path in good.rglob("*") if path.is_file()):
+        shutil.rmtree(state)
+        shutil.copytree(good, state)
+        rows.write_bytes(written)
+        content = (state / name).read_bytes()
+        (state / name).unlink()
+        if harm != "delete":
+            (state / name).write_bytes(content[: len(content) // 2 * (harm == "cut")])
+        if subprocess.run([lab.binary, "verify", state], capture_output=True).returncode != 0:
+            continue
+        intact.append(name)
+        site.requests.clear()
+        done = subprocess.run(
+            [lab.binary, "crawl", "--resume", state, "--max-pages", "100"], capture_output=True, text=True
+        )
+        fetched = [path for path in site.paths if path != "/robots.txt"]
+        assert (done.returncode, len(fetched), rows.read_text().count("\n")) == (0, 10, 30), (name, done.stderr)
+    assert any(name.suffix == ".log" for name in intact)
