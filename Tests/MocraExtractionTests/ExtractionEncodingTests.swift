@@ -1,6 +1,5 @@
 // Link and title extraction in any character encoding: byte order marks, labels, declarations and decoding.
 import Foundation
-import Glibc
 import MocraExtraction
 import MocraFastPath
 import TestSupport
@@ -170,17 +169,6 @@ import Testing
             String(repeating: "u", count: 9_999),
         ] {
             #expect(CharacterEncoding(label: unknown) == nil)
-        }
-    }
-
-    @Test("iconv provides every supported character encoding")
-    func everyEncodingIsThere() throws {
-        #expect(CharacterEncoding.iconvNames.count == 32)
-        for name in CharacterEncoding.iconvNames {
-            let descriptor = unsafe iconv_open("UTF-8", name)
-            let isKnown = Int(bitPattern: descriptor) != -1
-            #expect(isKnown, "\(name)")
-            if isKnown, let descriptor = unsafe descriptor { _ = unsafe iconv_close(descriptor) }
         }
     }
 

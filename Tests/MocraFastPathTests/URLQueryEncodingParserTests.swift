@@ -156,7 +156,7 @@ struct URLQueryEncodingParserTests {
 
     @Test("no URL query encoding table is built for a charset that iconv lacks")
     func aCharsetThatIsNowhereHasNoIndex() {
-        #expect(URLQueryIndex.make(.windows1252, charset: "NO-SUCH-CHARSET") == nil)
+        #expect(EncodingIndex.make(.windows1250, charset: "NO-SUCH-CHARSET") == nil)
     }
 
     @Test(

@@ -170,22 +170,11 @@ extension URLQueryEncoding {
         GBK GB18030 chinese csgb2312 csiso58gb231280 gb2312 gb_2312 gb_2312-80 gbk iso-ir-58 x-gbk
         gb18030 GB18030 gb18030
         Big5 BIG5-HKSCS big5 big5-hkscs cn-big5 csbig5 x-x-big5
-        EUC-JP CP932 cseucpkdfmtjapanese euc-jp x-euc-jp
+        EUC-JP EUC-JP cseucpkdfmtjapanese euc-jp x-euc-jp
         ISO-2022-JP CP932 csiso2022jp iso-2022-jp
         Shift_JIS CP932 csshiftjis ms932 ms_kanji shift-jis shift_jis sjis windows-31j x-sjis
         EUC-KR UHC cseuckr csksc56011987 euc-kr iso-ir-149 korean ks_c_5601-1987 ks_c_5601-1989 ksc5601 \
         ksc_5601 windows-949
         x-user-defined - x-user-defined
         """
-}
-
-extension URLQueryEncoding {
-    /// The name under which iconv decodes it. Where browsers decode with a superset, this names the superset.
-    package var decodingCharset: String {
-        switch kind {
-        case .eucJP: "EUC-JP-MS"
-        case .utf8, .iso2022JP, .xUserDefined: name
-        default: kind.charset
-        }
-    }
 }

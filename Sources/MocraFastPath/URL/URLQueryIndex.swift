@@ -1,12 +1,10 @@
-// The Encoding Standard's indexes from characters to bytes, built with iconv. No other URL file calls iconv.
+// The Encoding Standard's indexes from characters to bytes.
 
-import Glibc
 import Synchronization
 
 /// An immutable map from an encoding's non-ASCII characters to their bytes.
 ///
-/// It is built by decoding every byte sequence in the Standard's pointer order, so the first of two sequences
-/// for a character wins. URLQueryIndex+Corrections.swift lists where glibc differs from the Standard.
+/// It inverts an `EncodingIndex`, so the first of two sequences for a character wins.
 ///
 /// Source: Encoding Standard §5 (indexes), §9 to §13 (what each encoder makes of a pointer).
 final class URLQueryIndex: Sendable {
@@ -43,35 +41,22 @@ final class URLQueryIndex: Sendable {
     }
 
     /// Returns an encoding's index, building it on first use. Nil if iconv lacks the encoding.
-    ///
-    /// Racing threads each build one, and all use the first that is stored. A failure is not cached: it may
-    /// be a temporary lack of memory or descriptors, and retrying costs less than a parse.
     static func shared(_ kind: URLQueryEncoding.Kind) -> URLQueryIndex? {
         let slot = Int(kind.rawValue)
         if let index = slots[slot].load() { return index }
-        return make(kind, charset: kind.charset).map { slots[slot].storeIfNil($0) }
-    }
-
-    /// `charset` is a parameter so that tests can name one that does not exist.
-    static func make(_ kind: URLQueryEncoding.Kind, charset: String) -> URLQueryIndex? {
-        guard let decoder = CharsetDecoder(charset) else { return nil }
-        var builder = Builder(corrections: corrections(of: kind))
-        switch kind {
-        case .shiftJIS: builder.addShiftJIS(decoder)
-        case .eucJP: builder.addEUCJP(decoder)
-        case .eucKR: builder.addPairs(decoder, leads: 0x81...0xFE) { (0x41...0xFE).contains($0) }
-        case .gbk: builder.addPairs(decoder, leads: 0x81...0xFE) { $0 >= 0x40 && $0 != 0x7F && $0 != 0xFF }
-        case .gb18030: builder.addFourBytes(decoder)
-        case .big5:
-            // In the symbol rows, where Big5 and Big5-HKSCS differ, the Standard follows plain Big5.
-            guard let plain = CharsetDecoder("BIG5") else { return nil }
-            let isTrail: (UInt8) -> Bool = { (0x40...0x7E).contains($0) || (0xA1...0xFE).contains($0) }
-            builder.addPairs(plain, leads: 0xA1...0xA3, isTrail)
-            builder.addPairs(decoder, leads: 0xA4...0xFE, isTrail)
-        default: builder.addSingleBytes(decoder)
+        guard let source = EncodingIndex.shared(kind == .eucJP ? .shiftJIS : kind) else { return nil }
+        var builder = Builder()
+        for pointer in source.scalars.indices {
+            if let entry = entry(at: pointer, in: kind) { builder.add(source.scalars[pointer], entry) }
         }
-        builder.addPreferred(preferred(of: kind))
-        return URLQueryIndex(builder)
+        if kind == .shiftJIS || kind == .eucJP {
+            // Half-width katakana, and a control that only Shift_JIS has (§12.1 and §12.3).
+            let first: UInt16 = kind == .eucJP ? 0x8EA1 : 0xA1
+            for offset in UInt16(0)..<63 { builder.add(0xFF61 + UInt32(offset), first + offset) }
+            if kind == .shiftJIS { builder.add(0x80, 0x80) }
+        }
+        for pair in preferred(of: kind) { builder.entries[Int(pair.scalar)] = pair.entry }
+        return slots[slot].storeIfNil(URLQueryIndex(builder))
     }
 }
 
@@ -81,124 +66,53 @@ extension URLQueryIndex {
     private struct Builder {
         var entries = [UInt16](repeating: 0, count: 0x10000)
         var beyond: [UInt32: UInt16] = [:]
-        /// Code points that override iconv's, by one- or two-byte sequence.
-        let corrections: [UInt16: UInt32]
-
-        init(corrections: [UInt16: UInt32]) { self.corrections = corrections }
 
         /// Adds an entry unless the character has one, because its first pointer wins.
-        mutating func add(_ scalar: UInt32?, _ entry: UInt16) {
-            guard let scalar, scalar >= 0x80 else { return }
+        mutating func add(_ scalar: UInt32, _ entry: UInt16) {
+            guard scalar >= 0x80 else { return }
             if scalar >= 0x10000 {
                 if beyond[scalar] == nil { beyond[scalar] = entry }
             } else if entries[Int(scalar)] == 0 {
                 entries[Int(scalar)] = entry
             }
         }
-
-        /// Overrides the entries of characters whose bytes do not follow from the order of pointers.
-        mutating func addPreferred(_ pairs: [(scalar: UInt32, entry: UInt16)]) {
-            for pair in pairs { entries[Int(pair.scalar)] = pair.entry }
-        }
-
-        /// §9. Bytes from 0x80 to 0x9F that stand for nothing in iconv are C1 controls in the Standard.
-        mutating func addSingleBytes(_ decoder: borrowing CharsetDecoder) {
-            for byte in UInt8(0x80)...0xFF {
-                let scalar = corrections[UInt16(byte)] ?? decoder.scalar([byte])
-                add(scalar ?? (byte < 0xA0 ? UInt32(byte) : nil), UInt16(byte))
-            }
-        }
-
-        mutating func addPairs(
-            _ decoder: borrowing CharsetDecoder, leads: ClosedRange<UInt8>, _ isTrail: (UInt8) -> Bool
-        ) {
-            for lead in leads {
-                for trail in UInt8.min...UInt8.max where isTrail(trail) {
-                    let entry = UInt16(lead) << 8 | UInt16(trail)
-                    add(corrections[entry] ?? decoder.scalar([lead, trail]), entry)
-                }
-            }
-        }
-
-        /// Index jis0208, read by the bytes of Shift_JIS, which has all of its pointers (§12.3).
-        private static func jisPairs(
-            _ decoder: borrowing CharsetDecoder
-        ) -> [(pointer: Int, scalar: UInt32?, bytes: UInt16)] {
-            var pairs: [(pointer: Int, scalar: UInt32?, bytes: UInt16)] = []
-            for pointer in 0..<11_280 {
-                let lead = UInt8(pointer / 188 + (pointer / 188 < 0x1F ? 0x81 : 0xC1))
-                let trail = UInt8(pointer % 188 + (pointer % 188 < 0x3F ? 0x40 : 0x41))
-                pairs.append((pointer, decoder.scalar([lead, trail]), UInt16(lead) << 8 | UInt16(trail)))
-            }
-            return pairs
-        }
-
-        /// "Index Shift_JIS pointer" leaves NEC's copies of IBM's characters out (8272 to 8835); the rows for
-        /// private use that follow them are no part of the index.
-        mutating func addShiftJIS(_ decoder: borrowing CharsetDecoder) {
-            for pair in Self.jisPairs(decoder) where pair.pointer < 8_272 || pair.pointer >= 10_716 {
-                add(pair.scalar, pair.bytes)
-            }
-            // Half-width katakana and a control (§12.3, encoder).
-            for offset in UInt16(0)..<63 { add(0xFF61 + UInt32(offset), 0xA1 + offset) }
-            add(0x80, 0x80)
-        }
-
-        mutating func addEUCJP(_ decoder: borrowing CharsetDecoder) {
-            for pair in Self.jisPairs(decoder) where pair.pointer < 8_836 {
-                let row = UInt16(pair.pointer / 94 + 0xA1)
-                add(pair.scalar, row << 8 | UInt16(pair.pointer % 94 + 0xA1))
-            }
-            for offset in UInt16(0)..<63 { add(0xFF61 + UInt32(offset), 0x8EA1 + offset) }
-        }
-
-        /// Adds the four-byte pointers of the Basic Multilingual Plane. Other planes are computed directly.
-        mutating func addFourBytes(_ decoder: borrowing CharsetDecoder) {
-            for pointer in 0..<39_420 {
-                let scalar = decoder.scalar([
-                    UInt8(pointer / 12_600 + 0x81), UInt8(pointer / 1_260 % 10 + 0x30),
-                    UInt8(pointer / 10 % 126 + 0x81), UInt8(pointer % 10 + 0x30),
-                ])
-                add(scalar, UInt16(pointer + 1))
-            }
-        }
-    }
-}
-
-/// An iconv descriptor, open only while an index is being built.
-@safe private struct CharsetDecoder: ~Copyable {
-    private let descriptor: iconv_t
-
-    /// Nil if iconv lacks the charset. It decodes to UCS-4LE, which is built into glibc and needs no module.
-    init?(_ charset: String) {
-        guard let descriptor = unsafe iconv_open("UCS-4LE", charset), Int(bitPattern: descriptor) != -1 else {
-            return nil
-        }
-        unsafe self.descriptor = descriptor
     }
 
-    deinit { unsafe iconv_close(descriptor) }
-
-    /// The one scalar that `sequence`, of four bytes at most, stands for; nil when it is none or several.
-    func scalar(_ sequence: [UInt8]) -> UInt32? {
-        var input: [4 of UInt8] = [0, 0, 0, 0]
-        for index in sequence.indices { input[index] = sequence[index] }
-        var output: [4 of UInt32] = [0, 0, 0, 0]
-        var inputLeft = sequence.count
-        var outputLeft = 16
-        var isWhole = false
-        unsafe withUnsafeMutableBytes(of: &input) { source in
-            unsafe withUnsafeMutableBytes(of: &output) { target in
-                var next = unsafe source.baseAddress?.assumingMemoryBound(to: CChar.self)
-                var free = unsafe target.baseAddress?.assumingMemoryBound(to: CChar.self)
-                // The first call resets the shift state. The last flushes a character that iconv holds back
-                // in case a combining mark follows.
-                unsafe iconv(descriptor, nil, nil, nil, nil)
-                let result = unsafe iconv(descriptor, &next, &inputLeft, &free, &outputLeft)
-                isWhole = result != -1 && inputLeft == 0
-                unsafe iconv(descriptor, nil, nil, &free, &outputLeft)
-            }
+    /// Nil for a pointer that is only decoded.
+    private static func entry(at pointer: Int, in kind: URLQueryEncoding.Kind) -> UInt16? {
+        switch kind {
+        case .gb18030: return UInt16(pointer + 1)
+        case .eucJP: return pointer < 8_836 ? UInt16((pointer / 94 + 0xA1) << 8 | (pointer % 94 + 0xA1)) : nil
+        // NEC's copies of IBM's characters, and the rows for private use.
+        case .shiftJIS where (8_272..<10_716).contains(pointer): return nil
+        // The extensions for Hong Kong.
+        case .big5 where pointer < (0xA1 - 0x81) * 157: return nil
+        default: return EncodingIndex.bytes(at: pointer, in: kind).reduce(0) { $0 << 8 | UInt16($1) }
         }
-        return isWhole && outputLeft == 12 ? UInt32(littleEndian: output[0]) : nil
+    }
+
+    /// Characters that the encoders of §10 to §12 special-case instead of using the first index entry.
+    private static func preferred(of kind: URLQueryEncoding.Kind) -> [(scalar: UInt32, entry: UInt16)] {
+        switch kind {
+        // Yen and overline take their JIS-Roman bytes. The minus sign is encoded as the full-width
+        // hyphen-minus.
+        case .shiftJIS: [(0xA5, 0x5C), (0x203E, 0x7E), (0x2212, 0x817C)]
+        case .eucJP: [(0xA5, 0x5C), (0x203E, 0x7E), (0x2212, 0xA1DD)]
+        // "Index Big5 pointer" uses the last pointer for these.
+        case .big5:
+            [
+                (0x2550, 0xF9F9), (0x255E, 0xF9E9), (0x2561, 0xF9EB), (0x256A, 0xF9EA), (0x5341, 0xA451),
+                (0x5345, 0xA4CA),
+            ]
+        // The table of the gb18030 encoder (§10.2).
+        case .gbk:
+            [
+                (0xE78D, 0xA6D9), (0xE78E, 0xA6DA), (0xE78F, 0xA6DB), (0xE790, 0xA6DC), (0xE791, 0xA6DD),
+                (0xE792, 0xA6DE), (0xE793, 0xA6DF), (0xE794, 0xA6EC), (0xE795, 0xA6ED), (0xE796, 0xA6F3),
+                (0xE81E, 0xFE59), (0xE826, 0xFE61), (0xE82B, 0xFE66), (0xE82C, 0xFE67), (0xE832, 0xFE6D),
+                (0xE843, 0xFE7E), (0xE854, 0xFE90), (0xE864, 0xFEA0),
+            ]
+        default: []
+        }
     }
 }

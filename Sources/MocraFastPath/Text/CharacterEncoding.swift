@@ -1,7 +1,3 @@
-// The web's character encodings, with the labels of `URLQueryEncoding`. `EncodingPrescan` finds a page's
-// label, and `TextDecoder` does the decoding.
-package import MocraFastPath
-
 /// A character encoding that a page can be decoded from.
 ///
 /// Source: Encoding Standard (encoding.spec.whatwg.org), sections 4.2 and 4.3. Labels of the "replacement"
@@ -11,7 +7,7 @@ package enum CharacterEncoding: Sendable, Equatable {
     case utf16LittleEndian
     case utf16BigEndian
     case windows1252
-    /// Decoded by the C library's iconv; never UTF-8, windows-1252 or `x-user-defined`.
+    /// Never UTF-8, windows-1252 or `x-user-defined`.
     case legacy(URLQueryEncoding)
 
     /// The encoding that a label names, letter case and white space around it ignored; nil for an unknown
@@ -76,24 +72,31 @@ package enum CharacterEncoding: Sendable, Equatable {
         }
     }
 
-    /// The iconv names of all legacy encodings.
-    package static var iconvNames: Set<String> {
-        let others = [URLQueryEncoding.utf8, windows1252Query, userDefinedQuery]
-        return Set(URLQueryEncoding.all.filter { !others.contains($0) }.map { iconvName($0) })
+    /// The text as well-formed UTF-8, in which invalid bytes are U+FFFD. Nil if this system's iconv lacks the
+    /// encoding.
+    ///
+    /// Complexity: linear. The result is at most three times as long as the input.
+    package func decode(_ bytes: Span<UInt8>) -> [UInt8]? {
+        switch self {
+        case .utf8:
+            unsafe bytes.withUnsafeBufferPointer { unsafe Array(String(decoding: $0, as: UTF8.self).utf8) }
+        case .utf16LittleEndian: Self.decodeUTF16(bytes, highByte: 1)
+        case .utf16BigEndian: Self.decodeUTF16(bytes, highByte: 0)
+        case .windows1252, .legacy: LegacyDecoder.decode(bytes, from: queryEncoding.kind)
+        }
     }
 
-    /// The encoding's name in iconv. Where browsers decode with a superset, this names the superset.
-    static func iconvName(_ encoding: URLQueryEncoding) -> String {
-        switch encoding.name {
-        case "GBK", "gb18030": "GB18030"
-        case "Big5": "BIG5-HKSCS"
-        case "EUC-JP": "EUC-JP-MS"
-        case "EUC-KR": "UHC"
-        case "Shift_JIS": "CP932"
-        case "ISO-8859-8-I": "ISO-8859-8"
-        case "x-mac-cyrillic": "MAC-UK"
-        case let name where name.hasPrefix("windows-"): "CP" + name.dropFirst("windows-".count)
-        case let name: name
+    /// `highByte` is the index of the more significant byte in a code unit. A trailing odd byte and an
+    /// unpaired surrogate each become U+FFFD.
+    private static func decodeUTF16(_ bytes: Span<UInt8>, highByte: Int) -> [UInt8] {
+        var units: [UInt16] = []
+        units.reserveCapacity(bytes.count / 2 + 1)
+        var position = 0
+        while position + 1 < bytes.count {
+            units.append(UInt16(bytes[position + highByte]) << 8 | UInt16(bytes[position + 1 - highByte]))
+            position += 2
         }
+        if position < bytes.count { units.append(0xFFFD) }
+        return Array(String(decoding: units, as: UTF16.self).utf8)
     }
 }
