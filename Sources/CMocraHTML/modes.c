@@ -364,12 +364,14 @@ bool builder_in_template(builder *builder, mocra_html_token *token, mocra_html_e
 // Frames
 
 static bool after_frameset(builder *builder, mocra_html_token *token, mocra_html_element element) {
+    if (is_start(token) && element == MOCRA_HTML_HTML) return builder_in_body(builder, token, element);
     if (is_start(token) && element == MOCRA_HTML_NOFRAMES) treat_in_head(builder, token, element);
     return false;
 }
 
 bool builder_in_frameset(builder *builder, mocra_html_token *token, mocra_html_element element) {
     if (is_start(token)) {
+        if (element == MOCRA_HTML_HTML) return builder_in_body(builder, token, element);
         if (element == MOCRA_HTML_FRAMESET)
             builder_insert_tag(builder, token, element);
         else if (element == MOCRA_HTML_FRAME)

@@ -121,7 +121,15 @@ void html_tree_add_attributes(mocra_html_tree *tree, uint32_t node, mocra_html_r
     mocra_html_range *known = &tree->nodes[node].attributes;
     mocra_html_attribute first;
     uint32_t at = known->start;
-    if (node != 0 && !mocra_html_attribute_next(tree->data, &at, known->end, &first)) *known = attributes;
+    if (node == 0) return;
+    if (!mocra_html_attribute_next(tree->data, &at, known->end, &first)) {
+        *known = attributes;
+        return;
+    }
+    at = attributes.start;
+    if (tree->late_count < sizeof(tree->late) / sizeof(tree->late[0]) &&
+        mocra_html_attribute_next(tree->data, &at, attributes.end, &first))
+        tree->late[tree->late_count++] = (mocra_html_late_attributes){node, attributes};
 }
 
 static int init_empty(mocra_html_tree *tree, const uint8_t *data, size_t length) {

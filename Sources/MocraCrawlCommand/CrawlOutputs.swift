@@ -253,6 +253,10 @@ package struct CrawlOutputs {
             context.reportTrouble = {
                 Terminal.printError("mocra: " + ($0 ?? "the sink is accepting items again"))
             }
+            if context.isResuming, plan.rotates, configured.isLocal {
+                // Finished parts may have been shipped with their directory. Opening reports a failure.
+                try? DurableFile.makeDirectories(FilePaths.folder(of: path))
+            }
             let sink = try configured.open(context)
             if plan.upsert == true { _ = (sink as? any UpsertingSink)?.enableUpserts() }
             if configured.isLocal, path.drop(while: { $0 != "{" }).contains("}") {

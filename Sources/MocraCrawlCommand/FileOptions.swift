@@ -28,8 +28,8 @@ struct FileOptions: ParsableArguments {
     var saveMaxSize: String?
     @Flag(
         help: """
-            Also fetch the images, style sheets, scripts and fonts of each page, from any host, for --save \
-            or WARC output.
+            Also fetch the images, style sheets, scripts, fonts and embedded files of each page, from any \
+            host, for --save or WARC output. --save-type audio,video adds those.
             """)
     var assets = false
     @Flag(
@@ -73,7 +73,7 @@ struct FilePlan: Codable, Equatable {
     private static let groups: [PageAsset.Kind: String] = [
         .image: "image", .stylesheet: "css", .script: "js", .font: "font", .audio: "audio", .video: "video",
     ]
-    private static let usualAssets: Set<PageAsset.Kind> = [.image, .stylesheet, .script, .font]
+    private static let usualAssets: Set<PageAsset.Kind> = [.image, .stylesheet, .script, .font, .file]
 
     /// Those of `--assets`, and those that `--save-type` names.
     var assetKinds: Set<PageAsset.Kind> {
@@ -111,7 +111,10 @@ struct FilePlan: Codable, Equatable {
 
     func saving() throws -> FileSaving? {
         guard let directory else {
-            if types.isEmpty && patterns.isEmpty { return nil }
+            // These types also choose assets, which an archive takes without a directory.
+            let addsAssets =
+                fetchesAssets && types.allSatisfy { ["audio", "video"].contains($0.lowercased()) }
+            if patterns.isEmpty, types.isEmpty || addsAssets { return nil }
             throw ExitError(
                 ExitError.wrongUse, "\(types.isEmpty ? "--save-match" : "--save-type") requires --save DIR")
         }

@@ -70,6 +70,7 @@ struct RunWiring: Sendable {
             CookieStage(context),
             Spellings(context),
             OneHopStage(context),
+            AssetReferrerStage(context),
             MiddlewareStage(context),
             try SigningStage(context),
             usage,

@@ -1,4 +1,5 @@
 // Guesses the encoding of text that declares none and is not UTF-8.
+import MocraFastPath
 
 /// Guesses an encoding from the frequency of each language's most common characters.
 ///

@@ -1,4 +1,5 @@
 // Finds the encoding that a page declares in its first bytes, before it is decoded and parsed.
+package import MocraFastPath
 
 /// HTML's "prescan a byte stream to determine its encoding" (HTML Standard, section 13.2.3.2), with the XML
 /// declaration that XHTML pages open with.

@@ -30,6 +30,8 @@ internal import Synchronization
     /// The page's URL. Relative links resolve against it, unless the page has a `base`.
     public let url: WebURL
     private let text: UnsafeMutableBufferPointer<UInt8>
+    /// The page's length. `text` may continue with merged attributes.
+    let bytesCount: Int
     let tree: UnsafeMutablePointer<mocra_html_tree>
     /// What `HTMLExtractor` would read of the page. Incomplete unless it was asked for.
     let linkTokens: mocra_html_link_tokens
@@ -118,7 +120,7 @@ internal import Synchronization
         textBytesLeft = Atomic(64 << 20 + 64 * text.count)
         self.url = url
         self.faults = faults
-        unsafe self.text = text
+        bytesCount = text.count
         self.queryEncoding = queryEncoding
         unsafe tree = .allocate(capacity: 1)
         var links = unsafe mocra_html_link_tokens()
@@ -133,6 +135,7 @@ internal import Synchronization
             }
         unsafe linkTokens = links
         precondition(result == 0, "no memory for a page of \(text.count) bytes")
+        unsafe self.text = tree.pointee.late_count == 0 ? text : RepeatedTags.merge(in: tree, text)
         var search = unsafe mocra_html_search()
         unsafe mocra_html_search_init(&search, tree)
         state = Mutex(unsafe State(search: search))
@@ -244,8 +247,7 @@ internal import Synchronization
     /// otherwise yield far more than its size.
     package var textBytesMax: Int { unsafe 16 << 20 + 8 * text.count }
 
-    var bytesCount: Int { unsafe text.count }
-    package var source: [UInt8] { unsafe Array(text) }
+    package var source: [UInt8] { unsafe Array(text[..<bytesCount]) }
     var nodeCount: Int { unsafe Int(tree.pointee.count) }
 
     func node(_ number: UInt32) -> mocra_html_node { unsafe tree.pointee.nodes[Int(number)] }

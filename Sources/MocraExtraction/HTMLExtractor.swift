@@ -80,6 +80,8 @@ package enum HTMLExtractor {
 private struct HTMLPage {
     let isXML: Bool
     let readsLinks: Bool
+    /// The number of `srcdoc` attributes around the text. Only the links of such a document count.
+    var nesting: Int = 0
     /// Buffers for decoded values, one for each value that is needed at the same time.
     private var scratch: [UInt8] = []
     private var otherScratch: [UInt8] = []
@@ -133,6 +135,9 @@ private struct HTMLPage {
     ) {
         var found: HTMLLinkAttributes { unsafe HTMLLinkAttributes(token, data) }
         switch element {
+        case MOCRA_HTML_TITLE where nesting > 0, MOCRA_HTML_META where nesting > 0,
+            MOCRA_HTML_BASE where nesting > 0, MOCRA_HTML_LINK where nesting > 0:
+            break
         case MOCRA_HTML_TITLE where !isForeign: builder.titleOpened()
         case MOCRA_HTML_META where !isForeign: unsafe meta(found, data, &builder)
         case _ where !readsLinks: break
@@ -142,7 +147,9 @@ private struct HTMLPage {
         // Inside SVG or MathML, the remaining names are not HTML elements.
         case _ where isForeign: break
         case MOCRA_HTML_AREA: unsafe refer(.area, MOCRA_HTML_WITH_HREF, found, data, &builder)
-        case MOCRA_HTML_IFRAME: unsafe refer(.iframe, MOCRA_HTML_WITH_SRC, found, data, &builder)
+        case MOCRA_HTML_IFRAME:
+            unsafe refer(.iframe, MOCRA_HTML_WITH_SRC, found, data, &builder)
+            unsafe readInnerDocument(of: token, data, &builder)
         case MOCRA_HTML_FRAME: unsafe refer(.frame, MOCRA_HTML_WITH_SRC, found, data, &builder)
         case MOCRA_HTML_LINK:
             unsafe with(found, data, MOCRA_HTML_WITH_REL, MOCRA_HTML_WITH_HREF, &builder) {
@@ -153,6 +160,25 @@ private struct HTMLPage {
             unsafe scratch.decode(data, href, MOCRA_HTML_FORM_ATTRIBUTE)
             builder.base(href: scratch.span)
         default: break
+        }
+    }
+
+    @inline(never)
+    private func readInnerDocument(
+        of frame: mocra_html_token, _ data: UnsafePointer<UInt8>, _ builder: inout PageFactsBuilder
+    ) {
+        guard nesting < PageAsset.nestingMax else { return }
+        var (position, attribute) = (frame.attributes.start, mocra_html_attribute())
+        while unsafe mocra_html_attribute_next(data, &position, frame.attributes.end, &attribute) {
+            let name = unsafe UnsafeBufferPointer(
+                start: data + Int(attribute.name.start), count: Int(attribute.name.end - attribute.name.start)
+            )
+            guard unsafe name.span.equals(ignoringCase: "srcdoc") else { continue }
+            var text: [UInt8] = []
+            unsafe text.decode(data, attribute.value, MOCRA_HTML_FORM_ATTRIBUTE)
+            var inner = HTMLPage(isXML: false, readsLinks: true)
+            inner.nesting = nesting + 1
+            return unsafe text.withUnsafeBufferPointer { unsafe inner.read($0, into: &builder) }
         }
     }
 

@@ -167,6 +167,33 @@ public struct Download: ~Copyable, Sendable {
         }
     }
 
+    /// The value of Content-Type that counts, if the response has several.
+    package var typeField: String? {
+        switch content {
+        case .lease(let response): return response.joinedHeader("content-type").map(ContentType.field(among:))
+        case .owned(let answer): return ContentType.field(in: answer.headers)
+        }
+    }
+
+    package var declaredType: ContentType? { typeField.flatMap(ContentType.parse) }
+
+    /// What the body is read as.
+    package var bodyType: ContentType? {
+        let declared: ContentType? = declaredType
+        guard declared?.dependsOnBody ?? true else { return declared }
+        return withBody { ContentType.of(body: $0, declaredAs: declared) }
+    }
+
+    package var isHTML: Bool { bodyType?.isHTML ?? false }
+
+    /// Lends as much of the decoded body as needs no copy.
+    package borrowing func withBodyStart<Result>(_ read: (RawSpan) -> Result) -> Result {
+        switch content {
+        case .lease(let response): return response.withBodyStart(read)
+        case .owned(let answer): return unsafe read(answer.body.span.bytes)
+        }
+    }
+
     /// Calls `visit` with name and value of each field, in the order received.
     public borrowing func forEachHeader(_ visit: (String, String) -> Void) {
         switch content {
@@ -203,7 +230,7 @@ public struct Download: ~Copyable, Sendable {
         }
         page.isTruncated = isTruncated
         page.address = remoteAddress
-        let declared = header("content-type").flatMap(ContentType.parse)
+        let declared = declaredType
         page.payloadType = withBody { PayloadType.identify($0, declared: declared) }
         return page
     }

@@ -42,7 +42,9 @@ extension Request {
 extension Response {
     /// `redirectTarget` as the server wrote it.
     package var writtenRedirectTarget: WebURL? {
-        guard Redirects.statuses.contains(status), let location = header("location") else { return nil }
+        guard Redirects.statuses.contains(status), let location = header("location"), !location.isEmpty else {
+            return nil
+        }
         return Redirects.target(of: location, from: request.sentURL)
     }
 

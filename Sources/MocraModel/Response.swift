@@ -91,16 +91,11 @@ extension Response {
         try download.withBody(read)
     }
 
-    /// The parsed Content-Type, or nil if it is missing or invalid.
-    public var contentType: ContentType? {
-        header("content-type").flatMap(ContentType.parse)
-    }
+    /// The parsed Content-Type, or nil if it is missing or invalid. Of several types, the last valid one counts.
+    public var contentType: ContentType? { download.declaredType }
 
-    /// Whether the body is HTML: by its media type, or by its first bytes when the server names none.
-    public var isHTML: Bool {
-        if let contentType { return contentType.isHTML }
-        return withBody { ContentType.sniffsAsHTML($0) }
-    }
+    /// Whether the body is HTML: by its media type, or by its first bytes if that is unknown or XML.
+    public var isHTML: Bool { download.isHTML }
 
     /// The redirect's target, if the status is 301, 302, 303, 307 or 308 and Location is an http or https
     /// URL. Otherwise nil.
@@ -128,8 +123,8 @@ extension Response {
     }
 
     private func bodyScan(at url: WebURL) -> PageScan {
-        let type = contentType
-        guard type.map(\.isHTML) ?? withBody({ ContentType.sniffsAsHTML($0) }) else {
+        let type = download.bodyType
+        guard type?.isHTML == true else {
             if MarkdownLinks.isMarkdown(type, url: url) {
                 return withBody { body in MarkdownLinks.scan(body, url: url, charset: type?.charset) }
             }
@@ -187,8 +182,8 @@ extension Response {
     ///
     /// The pass cannot stop at the title, because a robots `meta` element may follow anywhere.
     package func scanWithoutLinks() {
-        guard isHTML else { return }
-        let type = contentType
+        let type = download.bodyType
+        guard type?.isHTML == true else { return }
         let heading = withBody {
             HTMLExtractor.heading(of: $0, charset: type?.charset, isXML: type?.isXHTML ?? false)
         }

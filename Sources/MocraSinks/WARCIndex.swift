@@ -16,7 +16,7 @@ enum WARCIndex {
                 let date = record.field("WARC-Date")
             else { return nil }
             let head = HTTPHead.read(record.block)
-            let type = head?.fields.first { $0.name.lowercased() == "content-type" }?.value
+            let type = ContentType.field(in: (head?.fields ?? []).map { HeaderField($0.name, $0.value) })
             let mime =
                 record.kind == .revisit
                 ? "warc/revisit" : type.map { String($0.prefix { $0 != ";" && !$0.isWhitespace }) }

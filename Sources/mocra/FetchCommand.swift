@@ -205,7 +205,9 @@ struct FetchCommand: AsyncParsableCommand, BrieflyExplained {
     }
 
     private static func links(_ response: borrowing FetchResponse, _ url: WebURL) -> String {
-        let charset = response.header("content-type").flatMap(ContentType.parse)?.charset
+        let charset = response.joinedHeader("content-type").flatMap {
+            ContentType.parse(ContentType.field(among: $0))
+        }?.charset
         let facts = response.withBody { HTMLExtractor.facts(of: $0, documentURL: url, charset: charset) }
         return facts.links.map { $0.url.href + "\n" }.joined()
     }

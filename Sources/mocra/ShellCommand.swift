@@ -65,7 +65,7 @@ struct ShellCommand: AsyncParsableCommand, BrieflyExplained {
     }
 
     private static func show(_ page: FixturePage) {
-        let type = Response(page).header("content-type") ?? "no content type"
+        let type = Response(page).download.typeField ?? "no content type"
         Terminal.printError("\(page.url.href): \(page.status), \(type), \(page.body.count) bytes")
     }
 

@@ -34,6 +34,12 @@ typedef struct mocra_html_node {
     bool continues;
 } mocra_html_node;
 
+// The attributes of a repeated <html> or <body> tag, whose element already had some.
+typedef struct mocra_html_late_attributes {
+    uint32_t node;
+    mocra_html_range attributes;
+} mocra_html_late_attributes;
+
 typedef struct mocra_html_tree {
     const uint8_t *data;
     mocra_html_node *nodes;
@@ -50,6 +56,9 @@ typedef struct mocra_html_tree {
     bool is_ordered;
     // XML only: tags were mismatched, left open or nested too deeply, and the parser recovered.
     bool is_malformed;
+    // A node has one range of attributes, so the owner of `data` merges these. Further ones are ignored.
+    mocra_html_late_attributes late[16];
+    uint8_t late_count;
 } mocra_html_tree;
 
 // Parses `data`, which is UTF-8 and must outlive the tree. Returns 0, or -ENOMEM with nothing to free.

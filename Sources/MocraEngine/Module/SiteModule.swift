@@ -74,7 +74,8 @@ public struct SiteModule: Module {
     public var workflow: Workflow {
         let page = SitePage(
             starts: starts, usesSitemaps: usesSitemaps, fields: fields, features: features,
-            relations: relations, bareDomains: bareDomains, expandsSeeds: expandsSeeds)
+            relations: relations, bareDomains: bareDomains, expandsSeeds: expandsSeeds,
+            readsLinkedFeeds: fields.isEmpty && changes == nil && features?.links == nil && !scope.isOpen)
         return features?.workflow(around: page)
             ?? Workflow {
                 page
@@ -118,6 +119,7 @@ struct SitePage: Node, SitemapReadingNode {
     var bareDomains: BareDomains = BareDomains()
     /// Whether the entries of a seed that is a sitemap or a feed count as its links.
     var expandsSeeds: Bool = false
+    var readsLinkedFeeds: Bool = false
 
     func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] {
         try await features?.links?.recordSeeds(starts)
@@ -139,14 +141,27 @@ struct SitePage: Node, SitemapReadingNode {
         try await features?.followReferences(of: response, &output)
         output.isUnreadType = response.parent == nil && !response.isHTML && added?.file == nil
         if response.parent == nil, !usesSitemaps { followEntries(of: response, &output) }
+        if response.parent != nil { followFeed(response, &output) }
         followLinks(of: response, &output)
         return output
+    }
+
+    /// Follows the entries of a linked feed as ordinary links, and counts the other lists that links lead to.
+    @inline(never)
+    private func followFeed(_ response: borrowing Response, _ output: inout NodeOutput) {
+        guard let format = SiteSitemap.listFormat(of: response) else { return }
+        guard format.isFeed, readsLinkedFeeds, !response.robots.nofollow else {
+            return output.warn(.linkedList(response.url))
+        }
+        let found = SiteSitemap.read(response).output
+        for warning in found.warnings { output.warn(warning) }
+        output.follow(contentsOf: found.listedRequests.map { Request($0.url) })
     }
 
     /// Follows the entries of a seed that is a sitemap, a feed or OPML.
     @inline(never)
     private func followEntries(of response: borrowing Response, _ output: inout NodeOutput) {
-        guard SiteSitemap.isXMLList(response) else {
+        guard SiteSitemap.listFormat(of: response) != nil else {
             // A large or saved file is not in memory, so only its name can tell.
             let path = response.url.path
             let isNamedSo =

@@ -143,31 +143,45 @@ struct SiteSitemap: Node {
 
     static func isFile(_ request: Request) -> Bool { request.meta[fileKey] != nil }
 
-    /// Whether the response is a sitemap, a feed or OPML, by its root element and whatever its media type.
-    static func isXMLList(_ response: borrowing Response) -> Bool {
+    /// The format of a sitemap, a feed or OPML, by its content and whatever its media type. Nil for anything
+    /// else.
+    static func listFormat(of response: borrowing Response) -> SitemapFormat? {
+        // Every page of a site crawl comes here.
+        let isPage = response.download.withBodyStart { body in
+            unsafe body.withUnsafeBytes { raw in
+                let bytes = unsafe Span<UInt8>(_unsafeBytes: raw)
+                let start = bytes.skippingWhitespace(from: 0)
+                return bytes.hasPrefix(ignoringCase: "<!doctype html", at: start)
+                    || bytes.hasPrefix(ignoringCase: "<html", at: start)
+            }
+        }
+        return isPage ? nil : searchListFormat(of: response)
+    }
+
+    @inline(never)
+    private static func searchListFormat(of response: borrowing Response) -> SitemapFormat? {
         let head = response.withBody { body in
             unsafe body.withUnsafeBytes { unsafe Array($0.prefix(XMLList.headBytes)) }
         }
-        if head.starts(with: [0x1F, 0x8B]) {
-            var limits = SitemapLimits()
-            limits.entriesMax = 1
-            var parser = SitemapParser(limits)
-            // Damage beyond the root element is for `read` to report.
-            try? parser.feed(head.span) { _ in }
-            let format = (try? parser.finish(isWhole: false) { _ in })?.format
-            return format != nil && format != .text && format != .unknown
-        }
-        // This spares the pages of a long list of seeds the scan.
-        if head.span.hasPrefix(ignoringCase: "<!doctype html", at: head.span.skippingWhitespace(from: 0)) {
-            return false
-        }
-        return XMLList.root(of: head).map { $0.format != .unknown } ?? false
+        // Parsing is slow, so other responses are ruled out by a search, unless gzip or UTF-16 hides the text.
+        let roots: [StaticString] = ["rss", "feed", "rdf", "opml", "urlset", "sitemap", "<url", "<channel"]
+        guard
+            head.starts(with: [0x1F, 0x8B]) || head.prefix(8).contains(0)
+                || roots.contains(where: { head.span.contains(ignoringCase: $0) })
+        else { return nil }
+        var limits = SitemapLimits()
+        limits.entriesMax = 1
+        var parser = SitemapParser(limits)
+        // Damage beyond the root element is for `read` to report.
+        try? parser.feed(head.span) { _ in }
+        let format = (try? parser.finish(isWhole: false) { _ in })?.format
+        return format == .text || format == .unknown ? nil : format
     }
 
     /// The requests for an entry's files that the crawl may save. Like assets, they may be on any host.
     private static func files(of entry: SitemapEntry, in sitemap: WebURL, _ saving: FileSaving) -> [Request] {
         entry.files.compactMap { file in
-            guard let url = try? WebURL(file.location, base: sitemap),
+            guard let url = entry.resolve(file.location, in: sitemap),
                 saving.mayTake(url, declaredAs: file.type)
             else { return nil }
             var request = Request(url)
@@ -212,13 +226,16 @@ struct SiteSitemap: Node {
         var parser = SitemapParser(limits)
         var requests: [Request] = []
         var files: [Request] = []
-        var tooDeep = 0
+        var (tooDeep, unusable) = (0, 0)
         var output = NodeOutput()
         let (url, base) = (response.url, response.request.sentURL)
         let now = response.fetchedAt
         let take = { (entry: SitemapEntry) in
             if let saving { files += Self.files(of: entry, in: base, saving) }
-            guard let target = entry.url(in: base) else { return }
+            guard let target = entry.url(in: base) else {
+                if !entry.location.isEmpty { unusable += 1 }
+                return
+            }
             switch entry.kind {
             case .page:
                 var request = Request(target)
@@ -244,7 +261,9 @@ struct SiteSitemap: Node {
                 }
             }
             let report = try parser.finish(isWhole: !response.isTruncated, take)
-            isSitemap = !requests.isEmpty || report.format != .unknown && report.skipped == 0
+            unusable += report.skipped
+            isSitemap =
+                !requests.isEmpty || report.format != .unknown && (report.format != .text || unusable == 0)
             if report.isTruncated {
                 failure = FetchFailure(
                     kind: .tooLarge,
@@ -267,6 +286,7 @@ struct SiteSitemap: Node {
         {
             output.warn(.sitemapUnreadable(url, reason: reason))
         }
+        if isSitemap, unusable > 0 { output.warn(.unusableEntries(unusable, in: url)) }
         return (output, output.hasRequests || failure.map { $0.kind != .tooLarge } ?? false)
     }
 }
@@ -277,6 +297,24 @@ extension CrawlWarning {
             code: "sitemap_seed", example: url.href,
             cause: "a seed is a sitemap or a feed, and its entries were not followed",
             remedy: isSpider
-                ? "to crawl them, yield requests for them" : "to crawl them, add --sitemap")
+                ? "to crawl them, yield requests for them" : entriesRemedy)
     }
+
+    static func linkedList(_ url: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            code: "linked_list_unread", example: url.href,
+            cause: "a link led to a sitemap or a feed, whose entries were not followed", remedy: entriesRemedy
+        )
+    }
+
+    fileprivate static func unusableEntries(_ count: Int, in url: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            code: "entries_unusable", count: count, example: url.href,
+            cause: "entries of a sitemap or a feed have no http or https URL, or one that is too long",
+            remedy: "inspect the file with mocra fetch")
+    }
+
+    private static let entriesRemedy: String =
+        "to crawl just them, save the file with mocra fetch and pass it to --from; --sitemap also reads the site's"
+        + " own sitemaps"
 }

@@ -7,7 +7,8 @@ extension CrawlWarning {
         block_rules_skipped browser_protection column_mismatch content_left_out conversion_failed
         definition_changed dominant_domain file_renamed filter_combinations growing_url history_restored
         history_upgraded identity_expired identity_unreadable index_unsorted item_key_missing items_repeated
-        list_empty mirror module_changed no_content noindex_files noindex_pattern not_sharded out_of_scope
+        linked_list_unread list_empty media_skipped mirror module_changed no_content noindex_files
+        noindex_pattern not_sharded out_of_scope
         output_restored pagination_repeated partial_number render_dialog render_skipped revisits_behind
         robots_truncated rows_unowned rows_unverified session_ids similar_columns spider_cookie_domain
         spider_env_withheld spider_field_as_text spider_file_kept spider_header_sent spider_header_withheld

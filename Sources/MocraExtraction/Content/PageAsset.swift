@@ -1,4 +1,5 @@
 internal import CMocraContent
+import MocraFastPath
 
 /// A file that a page or a style sheet embeds.
 package struct PageAsset: Sendable, Hashable {
@@ -11,11 +12,16 @@ package struct PageAsset: Sendable, Hashable {
     /// As written, not yet resolved.
     package let reference: String
     package let kind: Kind
+    /// The `referrerpolicy` of its element.
+    package var referrerPolicy: String?
+
+    /// How deep shadow roots and `srcdoc` documents are searched.
+    static let nestingMax: Int = 4
 
     private static let elements =
         "img, source, video, audio, script[src], link[href], input[src], style, [style], embed,"
         + " object, track, image, amp-img, use, script[href], script[xlink\\:href], feImage, [background],"
-        + " link[imagesrcset],"
+        + " link[imagesrcset], template[shadowrootmode], iframe[srcdoc],"
         + paintAttributes.map { " [\($0)*='url(']" }.joined(separator: ",")
 
     /// The attributes of SVG that take a `url()`, as their CSS properties do.
@@ -34,21 +40,35 @@ package struct PageAsset: Sendable, Hashable {
 
     /// The assets of a page or an SVG file in document order, with repeats.
     package static func all(in document: HTMLDocument) -> [PageAsset] {
+        all(among: document.css(elements), nesting: 0)
+    }
+
+    private static func all(among nodes: HTMLSelection, nesting: Int) -> [PageAsset] {
         var assets: [PageAsset] = []
         var player = Kind.video
-        for node in document.css(elements) {
+        for node in nodes {
             func add(_ kind: Kind?, _ references: [String?]) {
                 guard let kind else { return }
                 for case let reference? in references where namesFile(reference) {
-                    assets.append(PageAsset(reference: reference, kind: kind))
+                    assets.append(
+                        PageAsset(reference: reference, kind: kind, referrerPolicy: node["referrerpolicy"]))
                 }
             }
             switch node.name.lowercased() {
             case "img", "amp-img": add(.image, images(of: node, in: imageAttributes))
             case "input": add(.image, [node["src"]])
             case "image", "use", "feimage": add(.image, [node["href"] ?? node["xlink:href"]])
-            case "embed", "track": add(.file, [node["src"]])
-            case "object": add(.file, [node["data"]])
+            case "track": add(.file, [node["src"]])
+            case "embed": add(kind(ofEmbedded: node["src"], type: node["type"]), [node["src"]])
+            case "object": add(kind(ofEmbedded: node["data"], type: node["type"]), [node["data"]])
+            case "template" where nesting < nestingMax && node["shadowrootmode"] != nil:
+                assets += all(among: node.css(elements), nesting: nesting + 1)
+            case "iframe" where nesting < nestingMax:
+                guard let text = node["srcdoc"] else { break }
+                let inner = HTMLDocument(text, url: node.document.baseURL)
+                for asset in all(among: inner.css(elements), nesting: nesting + 1) {
+                    add(asset.kind, [inner.resolve(asset.reference)?.href ?? asset.reference])
+                }
             case "script": add(.script, [node["src"] ?? node["href"] ?? node["xlink:href"]])
             case "link": add(kind(ofLink: node), [node["href"]] + images(of: node, in: ["imagesrcset"]))
             case "body", "table", "tr", "td", "th": add(.image, [node["background"]])
@@ -105,6 +125,22 @@ package struct PageAsset: Sendable, Hashable {
         }
         return references
     }
+
+    /// An `embed` or `object` may be a player.
+    private static func kind(ofEmbedded reference: String?, type: String?) -> Kind {
+        let group: String = (type ?? "").prefix { $0 != "/" }.trimmed.lowercased()
+        let path: Substring = (reference ?? "").prefix { $0 != "?" && $0 != "#" }
+        let ending: String = path.split(separator: ".").dropFirst().last?.lowercased() ?? ""
+        if group == "audio" || audioEndings.contains(ending) { return .audio }
+        return group == "video" || videoEndings.contains(ending) ? .video : .file
+    }
+
+    private static let audioEndings: Set<String> = [
+        "aac", "flac", "m4a", "mp3", "oga", "ogg", "opus", "wav", "wma",
+    ]
+    private static let videoEndings: Set<String> = [
+        "avi", "flv", "m4v", "mkv", "mov", "mp4", "mpeg", "mpg", "ogv", "webm", "wmv",
+    ]
 
     private static func kind(ofLink node: HTMLNode) -> Kind? {
         let relations = (node["rel"] ?? "").lowercased().split(whereSeparator: \.isWhitespace)

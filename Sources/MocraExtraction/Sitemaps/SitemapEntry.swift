@@ -25,13 +25,37 @@ package struct SitemapEntry: Sendable, Equatable {
     /// 0…1; nil if it is missing or invalid.
     var priority: Double?
     package var files: [File] = []
+    /// The values of `xml:base` that apply, the outermost first.
+    var bases: [String] = []
 
     /// The location, resolved against the sitemap's URL. Nil unless it is an http or https URL, as for an
     /// entry that has only files.
-    package func url(in sitemap: WebURL) -> WebURL? {
-        // The caller only counts invalid locations, so the error is dropped.
-        location.isEmpty
-            ? nil : try? WebURL(location, base: sitemap).withoutCredentials.canonicalized(.fragment)
+    package func url(in sitemap: WebURL) -> WebURL? { resolve(location, in: sitemap) }
+
+    /// - Parameter sitemap: Nil for a local file.
+    package func resolve(_ reference: String, in sitemap: WebURL?) -> WebURL? {
+        guard !reference.isEmpty else { return nil }
+        // The caller only counts invalid locations, so the errors are dropped.
+        func url(_ text: String, base: WebURL?) -> WebURL? {
+            if let base { try? WebURL(text, base: base) } else { try? WebURL(text) }
+        }
+        let base: WebURL? = bases.reduce(sitemap) { url($1, base: $0) ?? $0 }
+        var text: Substring = reference[...]
+        if text.prefix(5).lowercased() == "feed:" {
+            text.removeFirst(5)
+            if text.hasPrefix("//") { text = "http:" + text }
+        }
+        return url(String(text), base: base)?.withoutCredentials.canonicalized(.fragment)
+    }
+
+    /// Its page, or else its first file, for a seed list.
+    package var seedText: String {
+        let text: String = location.isEmpty ? files.first?.location ?? "" : location
+        return SitemapEntry.isHTTP(Array(text.utf8)) ? text : resolve(text, in: nil)?.href ?? text
+    }
+
+    static func isHTTP(_ text: [UInt8]) -> Bool {
+        text.span.hasPrefix(ignoringCase: "http://") || text.span.hasPrefix(ignoringCase: "https://")
     }
 }
 
@@ -60,10 +84,14 @@ package enum SitemapFormat: String, Sendable, Equatable {
     case rss
     case atom
     case opml
+    /// JSON Feed.
+    case json
     /// One URL a line.
     case text
     /// XML or HTML that lists nothing.
     case unknown
+
+    package var isFeed: Bool { self == .rss || self == .atom || self == .json }
 }
 
 /// The outcome of reading a sitemap.

@@ -20,7 +20,7 @@ package enum SitemapError: Error, Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// Reads sitemaps, sitemap indexes, RSS and Atom feeds, and lists of URLs, with or without gzip.
+/// Reads sitemaps, sitemap indexes, RSS, Atom and JSON feeds, and lists of URLs, with or without gzip.
 ///
 /// Whatever the bytes, memory and time are bounded by `SitemapLimits` and the size of the input.
 ///
@@ -28,7 +28,7 @@ package enum SitemapError: Error, Sendable, Equatable, CustomStringConvertible {
 /// Source: the sitemap protocol (sitemaps.org), RSS 2.0, RFC 4287.
 package struct SitemapParser: ~Copyable {
     private enum Packing { case unknown, none, gzip }
-    private enum Content { case unknown, xml, text }
+    private enum Content { case unknown, xml, text, json }
 
     private let limits: SitemapLimits
     private var packing = Packing.unknown
@@ -39,6 +39,7 @@ package struct SitemapParser: ~Copyable {
     private var content = Content.unknown
     /// The first bytes, until two of them tell whether they are gzip.
     private var head: [UInt8] = []
+    /// The current line of a text, or all of a JSON document.
     private var line: [UInt8] = []
     private var isLineTooLong = false
     private var decodedBytes = 0
@@ -88,6 +89,7 @@ package struct SitemapParser: ~Copyable {
         }
         report.skipped += reader.skipped
         report.format = content == .text ? .text : reader.format ?? .unknown
+        if content == .json, JSONFeed.begins(line) { report.format = .json }
         return report
     }
 
@@ -186,12 +188,19 @@ package struct SitemapParser: ~Copyable {
             switch content {
             case .xml: scan(byte, found)
             case .text: lineByte(byte, found)
+            case .json: if line.count < XMLList.headBytes || isJSONFeed() { line.append(byte) }
+            case .unknown where byte == UInt8(ascii: "{"): (content, line) = (.json, [byte])
             case .unknown:
                 if ASCII.isWhitespace(byte) { continue }
                 content = byte == UInt8(ascii: "<") ? .xml : .text
                 if content == .xml { scan(byte, found) } else { lineByte(byte, found) }
             }
         }
+    }
+
+    private mutating func isJSONFeed() -> Bool {
+        if report.format == .unknown { report.format = JSONFeed.begins(line) ? .json : .text }
+        return report.format == .json
     }
 
     private mutating func readEnd(_ found: (SitemapEntry) -> Void) {
@@ -203,7 +212,15 @@ package struct SitemapParser: ~Copyable {
             if scanner.isInMarkup || reader.isInEntry { report.isTruncated = true }
             reader.finish()
         case .text: if !report.isTruncated { endLine(found) }
-        case .unknown: break
+        case .json where isJSONFeed():
+            guard let entries = JSONFeed.entries(in: line, limits) else {
+                report.isTruncated = true
+                return
+            }
+            for entry in entries {
+                if let entry { hand(entry, found) } else { report.skipped += 1 }
+            }
+        case .json, .unknown: break
         }
     }
 
@@ -235,9 +252,9 @@ package struct SitemapParser: ~Copyable {
     private mutating func lineByte(_ byte: UInt8, _ found: (SitemapEntry) -> Void) {
         if byte == 0x0A || byte == 0x0D { return endLine(found) }
         if line.isEmpty, ASCII.isWhitespace(byte) { return }
-        if line.isEmpty, byte == UInt8(ascii: "<"), report.entries == 0 {
+        if byte == UInt8(ascii: "<"), report.entries == 0, !SitemapEntry.isHTTP(line) {
             // The XML starts here, after stray text such as a server's error message.
-            content = .xml
+            (content, report.skipped) = (.xml, 0)
             return scan(byte, found)
         }
         if line.count < limits.locationBytesMax {
@@ -255,9 +272,7 @@ package struct SitemapParser: ~Copyable {
         }
         while let last = line.last, ASCII.isWhitespace(last) { line.removeLast() }
         guard !line.isEmpty else { return }
-        let isURL =
-            line.span.hasPrefix(ignoringCase: "http://") || line.span.hasPrefix(ignoringCase: "https://")
-        guard isURL, !isLineTooLong else {
+        guard SitemapEntry.isHTTP(line), !isLineTooLong else {
             report.skipped += 1
             return
         }

@@ -15,8 +15,14 @@ struct SitemapReader: Sendable {
         var prefix: [UInt8]
         var depth: Int
         var location: [UInt8] = []
-        /// The fallback for a missing location: a nested `loc`, or a feed's `guid`.
+        /// The fallback for a missing location: a nested `loc`, or a feed entry's id.
         var reserve: [UInt8] = []
+        /// The `href` of a link in RSS, which counts if no link has text.
+        var alternate: [UInt8] = []
+        /// The values of `xml:base` for its location, the outermost first.
+        var bases: [String]
+        /// The name of the last element that began in it.
+        var previous: String = ""
         /// Text directly in the entry, since some sites write `<sitemap>URL</sitemap>`.
         var own: [UInt8] = []
         var date: [UInt8] = []
@@ -31,6 +37,11 @@ struct SitemapReader: Sendable {
     /// The limit of the image extension to the sitemap protocol.
     private static let filesMax: Int = 1_000
 
+    private static let basesMax: Int = 8
+    /// The elements with which a script's error message may precede the XML.
+    private static let noticeRoots: Set<String> = ["b", "br", "div", "font", "p", "pre", "span", "table"]
+    private static let relationPrefix: String = "http://www.iana.org/assignments/relation/"
+
     private let limits: SitemapLimits
     private(set) var format: SitemapFormat?
     /// The name of the first element.
@@ -38,6 +49,8 @@ struct SitemapReader: Sendable {
     private(set) var skipped = 0
     private var depth = 0
     private var entry: Open?
+    /// The open elements that have an `xml:base`.
+    private var bases: [(depth: Int, reference: String)] = []
 
     /// Whether the file stops in the middle of an entry.
     var isInEntry: Bool { entry != nil }
@@ -53,7 +66,7 @@ struct SitemapReader: Sendable {
             opened(prefix, name, attributes, found)
             if isEmpty { closed(prefix, name, found) }
         case .closed(let prefix, let name): closed(prefix, name, found)
-        case .text(let bytes): text(bytes)
+        case .text(let bytes): if format == .opml { strayOutline(in: bytes, found) } else { text(bytes) }
         }
     }
 
@@ -72,14 +85,23 @@ struct SitemapReader: Sendable {
         if format == nil {
             format = Self.format(ofRoot: text)
             root = text
+        } else if format == .unknown, Self.noticeRoots.contains(root ?? ""),
+            ["rss", "rdf", "feed", "opml", "urlset", "sitemapindex"].contains(text)
+        {
+            (format, root, depth) = (Self.format(ofRoot: text), text, 0)
         }
         depth += 1
+        while let last = bases.last, last.depth >= depth { bases.removeLast() }
+        if let base = attributes.base, bases.count < Self.basesMax {
+            bases.append((depth, Self.trimmed(base)))
+        }
         if format == .opml {
             if text == "outline" { outline(attributes, found) }
         } else if let kind = kind(ofEntry: text), entry == nil || prefix == entry?.prefix {
             // Entries do not nest, so an entry that is still open lacks its end tag.
             close(found)
-            entry = Open(kind: kind, name: name, prefix: prefix, depth: depth)
+            entry = Open(kind: kind, name: name, prefix: prefix, depth: depth, bases: bases.map(\.reference))
+            if format == .rss, let about = attributes.about { entry?.reserve = about }
         } else if var open = entry {
             entry = nil
             begin(text, prefix, attributes, in: &open)
@@ -95,7 +117,17 @@ struct SitemapReader: Sendable {
             skipped += 1
             return
         }
-        found(SitemapEntry(kind: index == 0 ? .sitemap : .page, location: locations[index]))
+        let kind: SitemapEntry.Kind = index == 0 ? .sitemap : .page
+        found(SitemapEntry(kind: kind, location: locations[index], bases: bases.map(\.reference)))
+    }
+
+    /// Unescaped HTML in an attribute ends an outline's tag early, so that the later attributes are text.
+    private mutating func strayOutline(in text: [UInt8], _ found: (SitemapEntry) -> Void) {
+        let parts = text.split(separator: UInt8(ascii: "\""), omittingEmptySubsequences: false)
+        for (name, value) in zip(parts, parts.dropFirst())
+        where name.suffix(7).map(ASCII.lowercased).elementsEqual("xmlurl=".utf8) {
+            outline(SitemapScanner.Attributes(xmlURL: Array(value)), found)
+        }
     }
 
     private mutating func begin(
@@ -105,24 +137,32 @@ struct SitemapReader: Sendable {
         let isDirect = depth == open.depth + 1
         var field: Field?
         switch (format, name) {
-        case (.atom, "link") where isOwn && isDirect:
-            let rel = attributes.rel ?? Array("alternate".utf8)
-            if rel.span.equals(ignoringCase: "alternate"), open.location.isEmpty, let href = attributes.href {
-                keep(href, in: &open.location)
+        case (.atom, "link") where isOwn && isDirect, (.rss, "link") where isDirect:
+            var relation = Self.trimmed(attributes.rel ?? Array("alternate".utf8)).lowercased()[...]
+            if relation.hasPrefix(Self.relationPrefix) { relation.removeFirst(Self.relationPrefix.count) }
+            if relation == "enclosure" { Self.add(attributes.href, attributes.type, to: &open) }
+            guard relation == "alternate", open.location.isEmpty else { break }
+            if let href = attributes.href {
+                if format == .atom { keep(href, in: &open.location) }
+                if format == .rss, open.alternate.isEmpty { keep(href, in: &open.alternate) }
+            } else if isOwn {
+                field = .location
             }
-            if rel.span.equals(ignoringCase: "enclosure") {
-                Self.add(attributes.href, attributes.type, to: &open)
-            }
+            open.bases = bases.map(\.reference)
         case (.rss, "enclosure"): Self.add(attributes.url, attributes.type, to: &open)
-        case (.sitemap, "loc") where prefix.elementsEqual("image".utf8) && !isOwn:
+        case (.rss, "content"), (.atom, "content"):
+            // The element of Media RSS.
+            if !isOwn { Self.add(attributes.url, attributes.type, to: &open) }
+        case (.sitemap, "loc")
+        where !isOwn && (prefix.elementsEqual("image".utf8) || open.previous == "image"):
             if open.files.count < Self.filesMax { field = .image }
             Self.add([], Array("image/*".utf8), to: &open)
         case (.atom, "updated") where isOwn && isDirect:
             open.date = []
             field = .date
         case (.atom, "published") where isOwn && isDirect && open.date.isEmpty: field = .date
-        case (.rss, "link") where prefix.isEmpty && isDirect && open.location.isEmpty: field = .location
-        case (.rss, "guid") where prefix.isEmpty && isDirect:
+        case (.atom, "id") where isOwn && isDirect && open.reserve.isEmpty: field = .reserve
+        case (.rss, "guid") where isOwn && isDirect:
             let isPermanent = attributes.isPermaLink.map { !$0.span.equals(ignoringCase: "false") } ?? true
             if isPermanent, open.reserve.isEmpty { field = .reserve }
         case (.rss, "pubdate"), (.rss, "date"): if isDirect, open.date.isEmpty { field = .date }
@@ -136,6 +176,7 @@ struct SitemapReader: Sendable {
         // Assign even nil. Fields have no child elements, so a field that is still open lacks its end tag.
         open.field = field
         open.fieldDepth = depth
+        open.previous = name
     }
 
     private static func add(_ location: [UInt8]?, _ type: [UInt8]?, to open: inout Open) {
@@ -206,7 +247,12 @@ struct SitemapReader: Sendable {
     private mutating func close(_ found: (SitemapEntry) -> Void) {
         guard let open = entry else { return }
         entry = nil
-        let written = [open.location, open.reserve, open.own].lazy.map { Self.trimmed($0) }
+        // A feed's ids are often opaque.
+        let hasReserve =
+            format == .sitemap || SitemapEntry.isHTTP(open.reserve) || open.reserve.first == UInt8(ascii: "/")
+        let written = [open.location, open.alternate, hasReserve ? open.reserve : [], open.own].lazy.map {
+            Self.trimmed($0)
+        }
         let bytesMax = limits.locationBytesMax
         let files = open.files.map {
             SitemapEntry.File(location: Self.trimmed($0.location), type: Self.trimmed($0.type))
@@ -224,7 +270,8 @@ struct SitemapReader: Sendable {
             SitemapEntry(
                 kind: open.kind, location: location,
                 lastModified: CalendarDate.parse(Self.trimmed(open.date)),
-                priority: weight.flatMap { (0...1).contains($0) ? $0 : nil }, files: files))
+                priority: weight.flatMap { (0...1).contains($0) ? $0 : nil }, files: files, bases: open.bases)
+        )
     }
 
     private static func trimmed(_ bytes: [UInt8]) -> String {

@@ -26,11 +26,14 @@ struct SitemapScanner: Sendable {
         var type: [UInt8]?
         var xmlURL: [UInt8]?
         var htmlURL: [UInt8]?
+        var base: [UInt8]?
+        var about: [UInt8]?
     }
 
     private enum State: Sendable {
         case text, tagOpen, closing, openName, inTag, attributeName, afterName, beforeValue
         case quotedValue, bareValue, selfClosing, entity, bang, comment, cdata, instruction, declaration
+        case commentInDeclaration
     }
 
     /// Longer names are truncated.
@@ -72,7 +75,8 @@ struct SitemapScanner: Sendable {
         case .closing, .openName: nameByte(byte, found)
         case .inTag, .attributeName, .afterName, .beforeValue, .selfClosing: tagByte(byte, found)
         case .quotedValue, .bareValue: valueByte(byte, found)
-        case .bang, .comment, .cdata, .instruction, .declaration: skippedByte(byte, found)
+        case .bang, .comment, .cdata, .instruction, .declaration, .commentInDeclaration:
+            skippedByte(byte, found)
         }
     }
 
@@ -244,6 +248,8 @@ struct SitemapScanner: Sendable {
         case "type": attributes.type = value
         case "xmlurl": attributes.xmlURL = value
         case "htmlurl": attributes.htmlURL = value
+        case "base" where attributeName.starts(with: "xml:".utf8): attributes.base = value
+        case "about": attributes.about = value
         default: break
         }
     }
@@ -270,6 +276,7 @@ struct SitemapScanner: Sendable {
         switch state {
         case .bang: bangByte(byte)
         case .comment: if met(byte, "-->") { state = .text }
+        case .commentInDeclaration: if met(byte, "-->") { state = .declaration }
         case .instruction: if met(byte, "?>") { state = .text }
         case .cdata: cdataByte(byte, found)
         default: declarationByte(byte)
@@ -295,12 +302,15 @@ struct SitemapScanner: Sendable {
         }
     }
 
-    /// Skips a declaration and its internal subset. Brackets and `>` inside quotes do not count.
+    /// Skips a declaration and its internal subset. Brackets and `>` inside quotes or comments do not count.
     private mutating func declarationByte(_ byte: UInt8) {
         if quote != 0 {
             if byte == quote { quote = 0 }
             return
         }
+        let opening: [4 of UInt8] = [0x3C, 0x21, 0x2D, 0x2D]
+        matched = byte == opening[matched] ? matched + 1 : byte == opening[0] ? 1 : 0
+        if matched == opening.count { (matched, state) = (0, .commentInDeclaration) }
         switch byte {
         case UInt8(ascii: "\""), UInt8(ascii: "'"): quote = byte
         case UInt8(ascii: "["): bracketDepth += 1

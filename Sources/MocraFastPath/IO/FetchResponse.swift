@@ -129,6 +129,24 @@ public struct FetchResponse: ~Copyable, Sendable {
         return unsafe ResponseLease.value(head, data, field, named: name)
     }
 
+    /// All fields of that name, joined by commas. Give the name in lower case.
+    package borrowing func joinedHeader(_ name: String) -> String? {
+        guard let head = unsafe lease.response.pointee.head,
+            let data = unsafe lease.response.pointee.head_data
+        else { return nil }
+        var (cursor, field, joined): (Int, mocra_header, String?) = (0, mocra_header(), nil)
+        let wanted: String.UTF8View = name.utf8
+        while unsafe mocra_http1_next(head, data, &cursor, &field) {
+            guard Int(field.name.length) == wanted.count else { continue }
+            let written = unsafe UnsafeBufferPointer(
+                start: data + Int(field.name.offset), count: wanted.count)
+            guard unsafe written.elementsEqual(wanted, by: { $0.lowercasedASCII == $1 }) else { continue }
+            let value: String = unsafe ResponseLease.value(head, data, field, named: name)
+            joined = joined.map { $0 + ", " + value } ?? value
+        }
+        return joined
+    }
+
     /// Calls `visit` with each header's name and value, in the order received.
     public borrowing func forEachHeader(_ visit: (String, String) -> Void) {
         unsafe ResponseLease.forEachField(of: lease.response, visit)
@@ -159,6 +177,15 @@ public struct FetchResponse: ~Copyable, Sendable {
         joined.removeAll(keepingCapacity: true)
         appendBody(to: &joined)
         return try read(unsafe joined.span.bytes)
+    }
+
+    /// Lends as much of the decoded body as needs no copy.
+    package borrowing func withBodyStart<R>(_ read: (RawSpan) -> R) -> R {
+        guard unsafe lease.response.pointee.segment_count > 0,
+            let first = unsafe lease.response.pointee.segments
+        else { return read(RawSpan()) }
+        let bytes = unsafe UnsafeRawBufferPointer(start: first.pointee.data, count: Int(first.pointee.length))
+        return read(unsafe RawSpan(_unsafeBytes: bytes))
     }
 
     /// The decoded body as an array.

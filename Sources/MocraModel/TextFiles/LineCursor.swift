@@ -1,3 +1,5 @@
+import MocraFastPath
+
 /// A position in decoded text, which it splits at LF, CRLF and CR. Copy it to look ahead.
 struct LineCursor {
     private(set) var bytes: [UInt8]

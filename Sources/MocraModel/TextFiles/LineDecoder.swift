@@ -1,4 +1,5 @@
 import Glibc
+import MocraFastPath
 
 /// Turns the chunks of a text file into whole lines. Converts UTF-16 to UTF-8 and leaves other bytes alone.
 struct LineDecoder {

@@ -34,8 +34,7 @@ struct XMLSeedParser: SeedRows {
 
     mutating func append(_ text: [UInt8], isLast: Bool) {
         let entries = list.read(text, isLast: isLast)
-        locations =
-            (Array(locations) + entries.map { $0.location.isEmpty ? $0.files[0].location : $0.location })[...]
+        locations = (Array(locations) + entries.map(\.seedText))[...]
         hasSitemaps = hasSitemaps || entries.contains { $0.kind == .sitemap }
         hasOtherFiles = hasOtherFiles || entries.contains { !$0.location.isEmpty && !$0.files.isEmpty }
         isCut = isLast && list.isCut

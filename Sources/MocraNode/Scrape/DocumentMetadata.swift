@@ -33,7 +33,7 @@ enum DocumentMetadata {
             ("description", metadata?.description), ("language", metadata?.language),
             ("author", metadata?.author), ("publishedTime", metadata?.published),
             ("ogImage", metadata?.image), ("ogSiteName", metadata?.siteName),
-            ("canonical", metadata?.canonical), ("contentType", response.header("content-type")),
+            ("canonical", metadata?.canonical), ("contentType", response.download.typeField),
             ("error", error),
         ]
         if metadata != nil, response.isHTML { members += declared(in: response.document) }

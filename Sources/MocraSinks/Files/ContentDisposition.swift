@@ -3,7 +3,11 @@ enum ContentDisposition {
     /// The suggested name without any directories; nil if there is none.
     static func fileName(in header: String) -> String? {
         let parameters = parameters(Array(header.utf8)[...])
-        guard let name = parameters["filename*"].flatMap(extendedValue) ?? parameters["filename"] else {
+        // Many servers percent-encode the plain name too, and browsers decode it.
+        let plain = parameters["filename"].map {
+            String(validating: PercentEncoding.bytes($0[...]), as: UTF8.self) ?? $0
+        }
+        guard let name = parameters["filename*"].flatMap(extendedValue) ?? plain else {
             return nil
         }
         let last = name.utf8.split { $0 == UInt8(ascii: "/") || $0 == UInt8(ascii: "\\") }.last

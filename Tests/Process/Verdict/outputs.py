@@ -13,11 +13,12 @@ from Jobs import support as jobs
 
 def chain(lab):
     pages = {f"/{n}": article(f"page {n}", more=f"<a href=/{n + 1}>next</a>" * (n < 29)) for n in range(30)}
+    pages["/"] = pages.pop("/0")
     return Site(lab, pages)
 
 
 def begin(lab, *flags):
-    run(lab, "crawl", chain(lab).url + "/0", *FAST, "--state", "state", "--max-pages", "10", *flags, code=4)
+    run(lab, "crawl", chain(lab).url + "/", *FAST, "--state", "state", "--max-pages", "10", *flags, code=4)
 
 
 def resume(lab, pages, code):
@@ -29,7 +30,7 @@ def test_an_older_copy_of_a_sqlite_output_fails_the_resume(lab):
     shutil.copy(lab.directory / "rows.sqlite", lab.directory / "older")
     resume(lab, 20, 4)
     shutil.copy(lab.directory / "older", lab.directory / "rows.sqlite")
-    assert "rows.sqlite" in resume(lab, 100, 5).stderr
+    assert "rows.sqlite" in resume(lab, 100, 1).stderr
 
 
 def test_a_consumer_may_delete_the_rows_of_a_sqlite_output(lab):
@@ -43,6 +44,7 @@ def test_a_consumer_may_delete_the_rows_of_a_sqlite_output(lab):
 
 @pytest.mark.parametrize("flags", ["--markdown-dir out -o rows.jsonl", "-o out/part.jsonl --rotate 1kB"])
 def test_a_lost_directory_warns_once(lab, flags):
+    (lab.directory / "out").mkdir()
     begin(lab, *flags.split())
     shutil.rmtree(lab.directory / "out")
     assert "output_directory_lost" in warnings(json.loads(resume(lab, 20, 4).stdout))
@@ -61,14 +63,14 @@ def test_a_sharded_run_reports_what_became_of_its_file(lab, action, code, warnin
             file.unlink() if action == "delete" else file.rename(lab.directory / "kept")
 
     site.observers.append(disturb)
-    summary = jobs.summary(fleet.submit(site.url + "/0", "--json"), code)
+    summary = jobs.summary(fleet.submit(site.url + "/", "--json"), code)
     assert {one for one in warnings(summary) if one.startswith("output_")} == {f"output_{warning}"}
 
 
 @pytest.mark.parametrize("harm", ["delete", "empty", "cut"])
 def test_verify_reports_each_harm_that_a_resume_would_refuse_or_misread(lab, harm):
     site = chain(lab)
-    (lab.directory / "seeds").write_text(site.url + "/0\n")
+    (lab.directory / "seeds").write_text(site.url + "/\n")
     flags = [*FAST, "--from", "seeds", "--state", "state", "-o", "rows.jsonl", "--max-pages", "10"]
     run(lab, "crawl", *flags, code=4)
     resume(lab, 20, 4)

@@ -7,6 +7,7 @@ from Content.sites import FAST, Reply, Site, crawl, files_in, links, read_items,
 from Jobs import support as jobs
 from serving import Gate
 
+STATE = ("--state", "state")
 PDF = Reply(b"%PDF-1.4 report", "application/pdf")
 PNG = Reply(b"\x89PNG\r\n\x1a\n", "image/png")
 
@@ -66,9 +67,9 @@ def test_links_that_leave_the_scope_pass_the_strict_check(lab):
 
 
 def test_a_stopped_crawl_is_not_judged(lab):
-    _, summary = crawl(lab, manual(lab), "--save", "out", "--save-type", "pdf", "--max-pages", "1", code=4)
+    _, summary = crawl(lab, manual(lab), "--save", "out", "--save-type", "pdf", "--max-pages", "1", *STATE, code=4)
     assert not summary["warnings"]
-    summary = json.loads(run(lab, "crawl", "--resume", "--max-pages", "100", "--json", "--strict").stdout)
+    summary = json.loads(run(lab, "crawl", "--resume", "state", "--max-pages", "100", "--json", "--strict").stdout)
     assert counts(summary)["save_type", "pdf"] == (2, 0)
 
 
@@ -86,11 +87,11 @@ def test_dropping_the_parameter_that_selects_the_page_warns(lab):
     assert len(items) == 13 and counts(summary)["drop_param", "from"] == (12, 0)
 
 
-@pytest.mark.parametrize("seed", ["type", "robots"])
-def test_a_crawl_whose_seeds_give_no_links_warns(lab, seed):
+@pytest.mark.parametrize(("seed", "code"), [("type", 3), ("robots", 1)])
+def test_a_crawl_whose_seeds_give_no_links_warns(lab, seed, code):
     closed = {"/robots.txt": Reply("User-agent: *\nDisallow: /", "text/plain"), "/": links("/a")}
     site = Site(lab, {"/": Reply("/a", "text/plain")} if seed == "type" else closed)
-    done = run(lab, "crawl", site.url, *FAST, "-o", "rows.jsonl", "--json", "--strict", code=3)
+    done = run(lab, "crawl", site.url, *FAST, "-o", "rows.jsonl", "--json", "--strict", code=code)
     assert "seeds_without_links" in warnings(json.loads(done.stdout))
 
 
@@ -104,9 +105,9 @@ def test_a_limit_that_leaves_sitemaps_unread_warns_until_it_is_raised(lab):
     site.pages["/sitemap.xml"] = listing("sitemapindex", "sitemap", [f"/{n}.xml" for n in range(12)])
     for n in range(12):
         site.pages |= {f"/{n}.xml": listing("urlset", "url", [f"/{n}"]), f"/{n}": links()}
-    assert "sitemaps_unread" in warnings(crawl(lab, site, "--sitemap", "--max-pages", "5", code=4)[1])
-    run(lab, "crawl", "--resume", "--max-pages", "100", "--strict")
-    assert len(read_items(lab.directory / "items.jsonl")) == 13
+    assert "sitemaps_unread" in warnings(crawl(lab, site, "--sitemap", "--max-pages", "5", *STATE, code=4)[1])
+    run(lab, "crawl", "--resume", "state", "--max-pages", "100", "--strict")
+    assert len(read_items(lab.directory / "items.jsonl")) == 26
 
 
 def test_an_excluded_seed_is_fetched_with_a_notice(lab):
@@ -125,10 +126,10 @@ def test_why_names_the_pattern_and_tells_a_prohibition_from_a_failure(lab):
         ("/blog/c", "no include pattern"),
         ("/docs/b", "robots.txt disallows it"),
     ]:
-        assert cause in run(lab, "why", "s", site.url + path).stdout
-    impatient = ["--set", "crawler.request_max_retries=0", "--set", "politeness.robots_retry_ms=1"]
-    run(lab, "crawl", broken.url, *FAST, *impatient, "--state", "t", code=3)
-    assert "could not be read" in run(lab, "why", "t", broken.url + "/").stdout
+        assert cause in run(lab, "why", site.url + path, "--state", "s").stdout
+    impatient = ["--set", "crawler.request_max_retries=0"]
+    run(lab, "crawl", broken.url, *FAST, *impatient, "--state", "t", code=1)
+    assert "could not be read" in run(lab, "why", broken.url + "/", "--state", "t").stdout
 
 
 def chain(lab, host="127.0.0.1"):
@@ -144,11 +145,11 @@ def test_counts_are_exact_after_a_kill(lab):
     site, gate = chain(lab), Gate()
     site.observers.append(gate.enter)
     with gate.after(20):
-        process = start(lab, "crawl", site.url + "/0", *FAST, *RULES, "-o", "rows.jsonl")
+        process = start(lab, "crawl", site.url + "/0", *FAST, *RULES, *STATE, "-o", "rows.jsonl")
         gate.wait()
         process.kill()
         process.wait()
-    summary = json.loads(run(lab, "crawl", "--resume", "--json").stdout)
+    summary = json.loads(run(lab, "crawl", "--resume", "state", "--json").stdout)
     assert counts(summary) == {("exclude", "/skip/"): (40, 40), ("drop_param", "ref"): (39, 0)}
 
 
@@ -202,6 +203,6 @@ def test_a_purpose_withholds_files_that_ask_not_to_be_indexed(lab, flags, saved)
 def test_a_resume_with_wider_settings_says_so(lab, first, second, name):
     (lab.directory / "one").write_text("/blog/\n")
     (lab.directory / "two").write_text("/blog/\n/files/\n")
-    crawl(lab, manual(lab), *first.split(), "--max-pages", "2", code=4)
-    said = run(lab, "crawl", "--resume", "--max-pages", "100", *second.split()).stderr
+    crawl(lab, manual(lab), *first.split(), "--max-pages", "2", *STATE, code=4)
+    said = run(lab, "crawl", "--resume", "state", "--max-pages", "100", *second.split()).stderr
     assert f"{name} " in said if name else "--fresh" not in said

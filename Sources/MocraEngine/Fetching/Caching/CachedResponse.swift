@@ -26,8 +26,11 @@ package struct CachedResponse: Sendable, Equatable {
         let url = request.url.foldingSpelling.fingerprint
         writer.sortable(url.high)
         writer.sortable(url.low)
-        let who = request.headers.filter { Redirects.isBoundToOrigin($0.name) }
-            .map { "\($0.name.lowercased()):\($0.value)\n" }.sorted().joined()
+        // Many pages share an asset. A response that depends on Referer says so in Vary.
+        let who = request.headers.filter {
+            Redirects.isBoundToOrigin($0.name) && $0.name.lowercased() != "referer"
+        }
+        .map { "\($0.name.lowercased()):\($0.value)\n" }.sorted().joined()
         writer.sortable(URLFingerprint(Array(who.utf8).span).low)
         return writer.bytes
     }

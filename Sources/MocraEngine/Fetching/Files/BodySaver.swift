@@ -114,12 +114,15 @@ final class BodySaver: Sendable {
         if let requested { loop.post { if !progress.isOver.load(ordering: .relaxed) { requested() } } }
         var answer = OwnedAnswer(status: stream.status, headers: stream.headers)
         answer.timing = DownloadTiming(stream.timing)
-        let type = stream.header("content-type").flatMap(ContentType.parse)
+        let typeField = ContentType.field(in: answer.headers)
+        let type = typeField.flatMap(ContentType.parse)
         let length = stream.header("content-length").flatMap { Int($0) }.map { max(0, $0) }
         var limit = request.bodyBytesMax ?? bodyBytesMax
         while answer.body.count < FileSaving.headBytes, try await Self.read(&stream, into: &answer.body) {}
         let headers = answer.headers
-        let header = { (name: String) in headers.first { $0.name.lowercased() == name }?.value }
+        let header = { (name: String) in
+            name == "content-type" ? typeField : headers.first { $0.name.lowercased() == name }?.value
+        }
         if mayStream?(headers, answer.body) != false,
             let writer = saving.writer(
                 for: request.url.foldingSpelling, status: stream.status, head: answer.body, header: header)

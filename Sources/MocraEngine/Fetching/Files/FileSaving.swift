@@ -44,7 +44,8 @@ package struct FileSaving: Sendable {
     var typeRules: [String] { savesAll ? [] : types?.names ?? ["*"] }
 
     static func type(declaredAs declared: String?, head: [UInt8]) -> ContentType? {
-        let type = declared.flatMap(ContentType.parse)
+        let type = unsafe ContentType.of(
+            body: head.span.bytes, declaredAs: declared.flatMap(ContentType.parse))
         return type?.essence ?? binary == binary ? .sniffed(fileStartingWith: head) ?? type : type
     }
 
@@ -54,7 +55,7 @@ package struct FileSaving: Sendable {
     /// Nil if the response has no whole body.
     func choice(for response: borrowing Response) -> Choice? {
         choice(for: response.url, status: response.status, head: Self.head(of: response)) {
-            response.header($0)
+            Self.header($0, of: response)
         }
     }
 
@@ -124,13 +125,18 @@ package struct FileSaving: Sendable {
         let head = Self.head(of: response)
         guard
             let writer = writer(
-                for: response.url, status: response.status, head: head, header: { response.header($0) })
+                for: response.url, status: response.status, head: head,
+                header: { Self.header($0, of: response) })
         else { return nil }
         do {
             return try await writer.finish(with: response.bodyCopy(), patience: patience)
         } catch {
             throw .file(error)
         }
+    }
+
+    private static func header(_ name: String, of response: borrowing Response) -> String? {
+        name == "content-type" ? response.download.typeField : response.header(name)
     }
 
     private static func head(of response: borrowing Response) -> [UInt8] {

@@ -9,7 +9,7 @@ package struct PatternList: WatchedList {
     let hasLines: Bool
 
     package init(path: String) throws(BlockList.Failure) {
-        let file = try BlockList.open(path)
+        let file = try BlockList.open(path, remedy: "restore it, or create it with a comment line")
         var found: [TextPattern] = []
         var hasLines = false
         var problem: String?
@@ -45,7 +45,13 @@ package struct PatternList: WatchedList {
         do throws(ExtractionError) {
             return try TextPattern(text)
         } catch {
-            throw BlockList.Failure(description: HumanText.printable(String("\(error)".prefix(300))))
+            var problem: String = "\(error)"
+            if case .selector(_, let offset, let reason) = error {
+                problem =
+                    "the regular expression \"\(text.prefix(200))\" is invalid at character \(offset + 1): \(reason)"
+                if text.hasPrefix("*") { problem += "; for any text, write .* in place of *" }
+            }
+            throw BlockList.Failure(description: HumanText.printable(problem))
         }
     }
 }

@@ -97,11 +97,13 @@ package struct BlockList: Sendable {
     }
 
     /// Refuses a pipe, which could block and cannot be read a second time.
-    static func open(_ path: String) throws(Failure) -> FileBytes {
+    static func open(_ path: String, remedy: String = "restore it, or create it empty") throws(Failure)
+        -> FileBytes
+    {
         let descriptor = unsafe Glibc.open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
         guard descriptor >= 0 else {
             let reason = FileDescriptor.Failure(errno).reason
-            throw Failure(description: "\(path) cannot be read: \(reason); restore it, or create it empty")
+            throw Failure(description: "\(path) cannot be read: \(reason); \(remedy)")
         }
         let file = FileBytes(descriptor: descriptor, name: path, closesDescriptor: true)
         guard lseek(descriptor, 0, SEEK_CUR) >= 0 else {

@@ -11,6 +11,8 @@ struct SiteAssets {
     private(set) var found: [(asset: PageAsset, url: WebURL?)] = []
     private(set) var requests: [Request] = []
     private(set) var isTruncated = false
+    /// The audio and video that `kinds` leaves out.
+    private(set) var skippedMedia: [WebURL] = []
 
     init(in response: borrowing Response, kinds: Set<PageAsset.Kind>) {
         let type = response.contentType?.essence
@@ -25,12 +27,21 @@ struct SiteAssets {
         let limits = ExtractionLimits()
         var bytes = 0
         var seen: Set<String> = []
-        for asset in assets where kinds.contains(asset.kind) && seen.insert(asset.reference).inserted {
+        let policy = ReferrerPolicy(of: response, document)
+        for asset in assets {
+            let isWanted = kinds.contains(asset.kind)
+            guard isWanted || asset.kind == .audio || asset.kind == .video,
+                seen.insert(asset.reference).inserted
+            else { continue }
             guard PageAsset.foreignScheme(of: asset.reference[...].trimmed) == nil else { continue }
             let url =
                 if let document { document.resolve(asset.reference) } else {
                     try? WebURL(asset.reference, base: response.url)
                 }
+            guard isWanted else {
+                if let url, skippedMedia.count < limits.linksMax { skippedMedia.append(url) }
+                continue
+            }
             bytes += url?.href.utf8.count ?? 0
             guard found.count < limits.linksMax, bytes <= limits.linkBytesMax, level <= Self.levelsMax else {
                 isTruncated = true
@@ -41,6 +52,7 @@ struct SiteAssets {
             var request = Request(response.written(url, from: asset.reference))
             (request.node, request.isStep) = (SiteAsset.key, false)
             if level > 0 { request.meta[Self.levelKey] = String(level) }
+            (asset.referrerPolicy.flatMap(ReferrerPolicy.init(named:)) ?? policy).store(in: &request)
             requests.append(request)
         }
     }

@@ -86,6 +86,14 @@ package final class SiteFeatures: Sendable {
         guard !assets.isEmpty else { return }
         let found = SiteAssets(in: response, kinds: assets)
         if found.isTruncated { output.warn(.tooManyLinks(response.url)) }
+        // Only --assets promises all that a page shows, which includes these kinds.
+        if let first = found.skippedMedia.first, assets.isSuperset(of: [.script, .file]) {
+            output.warn(
+                CrawlWarning(
+                    code: "media_skipped", count: found.skippedMedia.count, example: first.href,
+                    cause: "--assets leaves out audio and video, which can be huge",
+                    remedy: "to fetch them, add --save-type audio,video, which also works for WARC output"))
+        }
         // `nofollow` is about links, and assets are part of the page.
         output.follow(contentsOf: found.requests)
         try await links?.recordLinks(of: response, assets: found)

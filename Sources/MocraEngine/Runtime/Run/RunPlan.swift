@@ -32,6 +32,7 @@ final class RunPlan: Sendable {
     let movedCrawl: MovedCrawl?
     let movedOverrides: MovedOverrides?
     let isStanding: Bool
+    let hasTimeLimit: Bool
 
     /// Errors: `moduleStep` if a module cannot take the task; `sink` if one names an unknown sink.
     init(_ parts: Parts, _ configuration: EngineConfiguration, _ options: RunOptions) throws(EngineError) {
@@ -54,6 +55,7 @@ final class RunPlan: Sendable {
         movedCrawl = parts.movedCrawl
         movedOverrides = parts.movedCrawl.flatMap { MovedOverrides($0, options.part?.shards) }
         isStanding = options.standing != nil
+        hasTimeLimit = options.maxTimeMs != nil
         do throws(BlockList.Failure) {
             blockLists = try BlockLists.open(configuration.frontier.blockLists)
         } catch {

@@ -73,7 +73,7 @@ final class SavedFileStage: Feature {
                 directives.add(header: header.value, productToken: policy.productToken)
             }
             let type: ContentType? = FileSaving.type(
-                declaredAs: CacheRules.value("content-type", headers), head: head)
+                declaredAs: ContentType.field(in: headers), head: head)
             // A page may have the directive in its markup.
             return type?.isHTML != true && directives.directive(against: type, at: .now()) == nil
                 && gate(headers, head)

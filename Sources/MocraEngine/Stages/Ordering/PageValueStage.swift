@@ -19,10 +19,14 @@ final class PageValueStage: Feature, ResponseStage {
         guard context.modules[attempt.module].mergesMirrors, context.limits.frontier.maxDepth != 0,
             attempt.participant == nil, response.bodyBytes < ParserPool.bodyBytesMin, response.isHTML
         else { return .next }
-        if let (mirror, original, verdict) = context.urlRules.links.mirrors?.compare(response) {
-            let row = StoredSite.row(verdict, of: attempt.url.host)
-            attempt.changes.append { batch, _ in batch.put(.meta, row.key, row.value) }
-            attempt.services.count { $0.warn(.mirror(mirror, of: original)) }
+        let mirrors = context.urlRules.links.mirrors
+        if attempt.url.port == nil, !hasCredentialsForHTTP(attempt),
+            let verdict = mirrors?.compareSchemes(response)
+        {
+            keep(verdict, .mirror("http://\(attempt.url.host)", of: "https://\(attempt.url.host)"), attempt)
+        }
+        if let (mirror, original, verdict) = mirrors?.compare(response) {
+            keep(verdict, .mirror(mirror, of: original), attempt)
         }
         guard context.modules[attempt.module].followsAllLinks else { return .next }
         if attempt.page.isStart, response.robots.nofollow, response.scan.links.count > 0 {
@@ -39,6 +43,18 @@ final class PageValueStage: Feature, ResponseStage {
             attempt.services.count { $0.warn(.unindexedPattern(expression, url, count: count)) }
         }
         return .next
+    }
+
+    /// The module's credentials would not follow its links to HTTPS.
+    private func hasCredentialsForHTTP(_ attempt: Attempt) -> Bool {
+        context.modules[attempt.module].hasCredentials
+            && context.seeds.isStartOrigin("http://\(attempt.url.host)", module: attempt.module)
+    }
+
+    private func keep(_ verdict: Mirrors.Verdict, _ warning: CrawlWarning, _ attempt: Attempt) {
+        let row = StoredSite.row(verdict, of: attempt.url.host)
+        attempt.changes.append { batch, _ in batch.put(.meta, row.key, row.value) }
+        attempt.services.count { $0.warn(warning) }
     }
 
     func report(to progress: inout RunProgress) {

@@ -2,12 +2,14 @@ import MocraFastPath
 
 /// Keeps sitemaps from using up a budget while pages wait.
 ///
-/// The first sitemap of a list is read at once. With a page budget, further ones take turns with the pages
+/// The first sitemap of a list is read at once. With a budget, further ones take turns with the pages
 /// until they have used their share of it. The rest wait until their host has no page left. All this is
 /// expressed in priorities, so it survives a resume and a change of shard.
 final class SitemapOrder: Feature, VerdictStage {
     /// The pages of a sitemap that go before the next one, so that sitemaps take a quarter of the fetches.
     private static let pagesPerTurn: Int = 3
+    /// What a sitemap is taken to cost of a byte budget, since its size is not known in advance.
+    private static let assumedBytes: Int = 256 << 10
     /// Above and below the priority of every entry of a sitemap.
     private static let firstPriority: Int = 16
     private static let lastPriority: Int = -11
@@ -19,7 +21,7 @@ final class SitemapOrder: Feature, VerdictStage {
     init?(_ context: FeatureContext) {
         guard context.modules.contains(where: { $0.nodeIndices[SiteSitemap.key] != nil }) else { return nil }
         self.context = context
-        shares = context.modules.map { Self.share(of: $0, context.plan.configuration.frontier) }
+        shares = context.modules.map { Self.share(of: $0, context.plan) }
     }
 
     func addStages(to pipeline: Pipeline) { pipeline.verdict.append(self) }
@@ -50,14 +52,20 @@ final class SitemapOrder: Feature, VerdictStage {
         return verdict
     }
 
-    private static func share(of module: CompiledModule, _ limits: FrontierConfiguration) -> Int {
+    private static func share(of module: CompiledModule, _ plan: RunPlan) -> Int {
+        let limits = plan.configuration.frontier
         // A recrawl needs every `lastmod` before it decides about a page.
         guard module.changes == nil else { return 0 }
-        // The size of a sitemap is not known in advance.
-        guard limits.maxBytes == nil, limits.maxBytesPerHost == nil else { return 1 }
         let hosts = module.scope.seedIndex == nil ? max(1, module.scope.listedHosts.count) : Int.max
-        let budgets = [limits.maxPages.map { $0 / hosts }, limits.maxPagesPerHost, limits.maxPagesPerDomain]
-        return max(1, (budgets.compactMap(\.self).min() ?? 0) / (pagesPerTurn + 1) - 1)
+        let pages = [limits.maxPages.map { $0 / hosts }, limits.maxPagesPerHost, limits.maxPagesPerDomain]
+        let bytes = [limits.maxBytes.map { $0 / hosts }, limits.maxBytesPerHost]
+        var shares = pages.compactMap(\.self).map { $0 / (pagesPerTurn + 1) - 1 }
+        shares += bytes.compactMap(\.self).map {
+            max(pagesPerTurn + 1, $0 / (pagesPerTurn + 1) / assumedBytes)
+        }
+        // Turns alone keep sitemaps to a quarter of the time.
+        if plan.hasTimeLimit || limits.maxTimeMsPerHost != nil { shares.append(Int(Int32.max)) }
+        return max(1, shares.min() ?? 0)
     }
 
     /// Spends a share on the first sitemaps of a list, and passes the rest on, since they may be indexes.

@@ -50,7 +50,7 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
         let isSpider = module.external != nil
         guard !context.plan.isStanding, module.nodeIndices[SiteRobots.key] == nil,
             isSpider || module.nodes[call.node].type == ObjectIdentifier(DeclaredNode.self),
-            SiteSitemap.isXMLList(response)
+            SiteSitemap.listFormat(of: response) != nil
         else { return }
         output.warn(.sitemapSeed(response.url, isSpider: isSpider))
     }

@@ -1,8 +1,12 @@
 import MocraFastPath
 
-/// Ends a site crawl at the pages that `frontier.one_hop` has admitted from beyond its scope: they get no
-/// cookies, and their links are not followed.
-final class OneHopStage: Feature, SendStage, VerdictStage {
+/// Ends a site crawl at the pages that `frontier.one_hop` has admitted from beyond its scope: their links
+/// are not followed, and they get only the cookies that their own chain of redirects has set.
+final class OneHopStage: Feature, SendStage, ResponseStage, VerdictStage {
+    /// The `meta` key for those cookies. Each line has a URL, a space and a Set-Cookie field.
+    private static let cookiesKey: String = "one_hop_cookies"
+    private static let cookieBytesMax: Int = 16 << 10
+
     private let context: FeatureContext
 
     init?(_ context: FeatureContext) {
@@ -12,12 +16,36 @@ final class OneHopStage: Feature, SendStage, VerdictStage {
 
     func addStages(to pipeline: Pipeline) {
         pipeline.send.append(self)
+        pipeline.redirect.append(self)
         pipeline.verdict.append(self)
     }
 
     /// The module's own credentials go only to the origins of its seeds anyway.
     func send(_ request: inout FetchRequest, for attempt: Attempt?) {
-        if let attempt, isBeyondScope(attempt) { request.headers.removeAll(where: \.isCookie) }
+        guard let attempt, isBeyondScope(attempt) else { return }
+        request.headers.removeAll(where: \.isCookie)
+        guard let lines = attempt.page.request.meta[Self.cookiesKey] else { return }
+        var jar = CookieJar()
+        for line in lines.split(separator: "\n") {
+            let source = line.prefix { $0 != " " }
+            // A browser ignores an invalid cookie too.
+            try? jar.set(
+                String(line[source.endIndex...].dropFirst()), from: WebURL(String(source)), at: .now())
+        }
+        if let field = jar.field(for: request.url, at: .now()) {
+            request.headers.append(HeaderField("Cookie", field))
+        }
+    }
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        guard response.header("set-cookie") != nil, isBeyondScope(attempt) else { return .next }
+        var lines = attempt.page.request.meta[Self.cookiesKey] ?? ""
+        response.forEachHeader { name, value in
+            guard name.lowercased() == "set-cookie", lines.utf8.count < Self.cookieBytesMax else { return }
+            lines += "\(attempt.url.href) \(value)\n"
+        }
+        attempt.next?.request.meta[Self.cookiesKey] = lines
+        return .next
     }
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {

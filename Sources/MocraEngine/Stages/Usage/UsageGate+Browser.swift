@@ -51,7 +51,7 @@ extension UsageGate {
     }
 
     private static func hasCodeType(_ answer: OwnedAnswer) -> Bool {
-        guard let type = CacheRules.value("content-type", answer.headers).flatMap(ContentType.parse) else {
+        guard let type = ContentType.field(in: answer.headers).flatMap(ContentType.parse) else {
             return false
         }
         return type.essence == "text/css"

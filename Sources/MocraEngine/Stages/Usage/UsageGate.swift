@@ -279,8 +279,8 @@ final class UsageGate: Feature, FetchStage, SendStage, ResponseStage, SideRespon
         let (url, purposes) = (attempt.page.request.url, purposes[attempt.module])
         return { headers, head in
             // HTML can reserve itself, so its step saves it once the gate has read it.
-            let type = CacheRules.value("content-type", headers).flatMap(ContentType.parse)
-            let isHTML = unsafe type?.isHTML ?? ContentType.sniffsAsHTML(head.span.bytes)
+            let type = ContentType.field(in: headers).flatMap(ContentType.parse)
+            let isHTML = unsafe ContentType.of(body: head.span.bytes, declaredAs: type)?.isHTML == true
             guard case .success(let usage) = note.files, !isHTML || !purposes.contains(where: \.isMining)
             else { return false }
             return usage.preferences(for: url, headers: headers).reservation(against: purposes) == nil

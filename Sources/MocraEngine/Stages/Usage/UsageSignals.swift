@@ -71,7 +71,7 @@ struct OriginUsage: Sendable {
 
     private func metaStatements(in download: borrowing Download, url: WebURL) -> [UsageStatement] {
         guard download.isHTML else { return [] }
-        let type = download.header("content-type").flatMap(ContentType.parse)
+        let type = download.bodyType
         let document = download.withBody { body -> HTMLDocument? in
             // Few pages need the tree. A zero byte suggests UTF-16, in which the search would miss the name.
             let mayHaveName = unsafe body.withUnsafeBytes { bytes in
@@ -106,13 +106,7 @@ extension Download {
     /// ranges has a multipart type.
     func mayHideReservation(against purposes: [UsagePurpose]) -> Bool {
         guard status == 206, purposes.contains(where: \.isMining) else { return false }
-        guard let type = header("content-type").flatMap(ContentType.parse) else { return true }
+        guard let type = declaredType else { return true }
         return type.isHTML || type.essence.hasPrefix("multipart/")
-    }
-
-    /// As `Response.isHTML`.
-    var isHTML: Bool {
-        if let type = header("content-type").flatMap(ContentType.parse) { return type.isHTML }
-        return withBody { ContentType.sniffsAsHTML($0) }
     }
 }
