@@ -1,11 +1,12 @@
 # The front door: each target is one script, so that all of them also work without make.
-.PHONY: help run run-cluster test test-full build install docs lint format sanitize fuzz
+.PHONY: help run run-cluster check test test-full build install docs lint format sanitize fuzz
 .PHONY: bench soak dist wheel audit package verify size clean
 
 help:
 	@echo 'make run [URL=…] [ARGS=…]   crawl the built-in demo site and verify the result, or crawl URL'
 	@echo 'make run-cluster            crawl the demo site on three local nodes, and kill the leader'
 	@echo '  [BROKER=nats|HOST:PORT]   as one sharded run, with NATS or with your Kafka broker'
+	@echo 'make check                  the quick check: lint, unit tests and the engine in memory'
 	@echo 'make test                   lint, unit tests, integration tests and fuzz corpora'
 	@echo 'make test-full [PART=…]     every check, or the named parts: test variants busy release drivers'
 	@echo '                            crash sites reachability cluster upgrade queues browser sinks'
@@ -37,6 +38,10 @@ run:
 run-cluster:
 	@scripts/bootstrap $(if $(filter nats,$(BROKER)),--nats)
 	@scripts/run-cluster
+
+check:
+	@scripts/bootstrap --test
+	@scripts/test --check
 
 test:
 	@scripts/bootstrap --test

@@ -103,6 +103,8 @@ let package = Package(
         systemLibrary("CRdKafka", pkgConfig: "rdkafka", apt: "librdkafka-dev"),
         systemLibrary("CNats", pkgConfig: "libnats", apt: "libnats-dev"),
 
+        // MARK: Fast path
+
         // MessagePack, bounded queues and backpressure. It needs no system library.
         .target(name: "MocraMessaging", dependencies: ["MocraMacros"], swiftSettings: swiftSettings),
         .macro(
@@ -175,6 +177,8 @@ let package = Package(
             name: "MocraFastPathTesting", dependencies: ["MocraFastPath", "MocraClient"],
             swiftSettings: swiftSettings),
 
+        // MARK: Layers below the engine
+
         // The HTML tokenizer: bytes in, ranges out.
         .target(name: "CMocraHTML", cSettings: hotCSettings),
         // The same for JSON.
@@ -223,6 +227,8 @@ let package = Package(
             dependencies: ["MocraSinks", "CTOML", .product(name: "Yams", package: "Yams")],
             swiftSettings: swiftSettings),
 
+        // MARK: Engine and its extensions
+
         // Modules, scheduling and commits.
         .target(
             name: "MocraEngine", dependencies: ["MocraConfiguration", "COpenSSL"],
@@ -252,6 +258,8 @@ let package = Package(
         .target(
             name: "MocraBrokers", dependencies: ["MocraConfiguration", "CRdKafka", "CNats"],
             swiftSettings: swiftSettings),
+
+        // MARK: Node and cluster
 
         // The consensus algorithm, without I/O.
         .target(name: "MocraRaft", swiftSettings: swiftSettings),
@@ -286,6 +294,8 @@ let package = Package(
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
             ],
             swiftSettings: swiftSettings),
+
+        // MARK: Commands
 
         // A synthetic web on loopback that knows its own truth. Not part of any library.
         .target(
@@ -328,7 +338,8 @@ let package = Package(
             ],
             swiftSettings: swiftSettings, linkerSettings: [.linkedLibrary("brotlienc")]),
 
-        // Tests, a target a module.
+        // MARK: Tests
+
         .target(name: "CSystemCalls", path: "Tests/CSystemCalls", cSettings: cSettings),
         .target(
             name: "TestSupport", dependencies: ["CSystemCalls"], path: "Tests/TestSupport",

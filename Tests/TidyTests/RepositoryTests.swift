@@ -11,6 +11,20 @@ import Testing
         #expect(paths.contains("Sources/CMocraIO/include/mocra_error.h"))
     }
 
+    @Test("the architecture names every target, under the headings of the manifest")
+    func architectureIsComplete() throws {
+        let (page, manifest) = (
+            try Repository.text("docs/ARCHITECTURE.md"), try Repository.text("Package.swift")
+        )
+        let targets = Set(
+            try Repository.paths().filter { $0.hasPrefix("Sources/") }.map { $0.split(separator: "/")[1] })
+        #expect(targets.filter { !page.contains("`\($0)`") } == [])
+        let headings = page.split(separator: "\n").filter { $0.hasPrefix("| **") }.map {
+            $0.split(separator: "*")[1]
+        }
+        #expect(!headings.isEmpty && headings.allSatisfy { manifest.contains("// MARK: \($0)\n") })
+    }
+
     @Test("no folder of the engine's sources refers to a type from a higher layer")
     func engineFoldersDependDownwards() throws {
         let paths = try Repository.paths().filter { $0.hasPrefix(FolderOrder.root) }

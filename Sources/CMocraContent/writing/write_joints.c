@@ -19,7 +19,7 @@ static uint32_t hints_between(const write_page *page, const write_joint *joint) 
     if (after == ROLE_SUPERSCRIPT || after == ROLE_SUBSCRIPT) return 0;
     if (before == ROLE_INLINE && after == ROLE_INLINE)
         return are_runs(page, joint->closed, joint->opened) ? 0 : HINT_APART;
-    // Markup shows these borders.
+    // Markdown's own syntax separates these neighbours, so only plain text needs a space between them.
     bool is_marked = before == ROLE_STRIKE || after == ROLE_STRIKE || before == ROLE_SUPERSCRIPT ||
                      before == ROLE_SUBSCRIPT || before == ROLE_LINK || after == ROLE_LINK ||
                      (before != after && before != ROLE_TEXT && after != ROLE_TEXT);

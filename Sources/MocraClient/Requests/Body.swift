@@ -101,7 +101,7 @@ extension FetchClient {
             if case .bytes(let bytes) = storage { bytes.isEmpty } else { false }
         }
 
-        /// Takes a body that can be read only once for one call. Nil for other bodies.
+        /// If the body can be read only once, reserves it for the calling request. Nil for other bodies.
         func claim() throws(FetchError) -> RecordedUpload? {
             guard case .once(_, let source) = storage else { return nil }
             return RecordedUpload(try source.take())
