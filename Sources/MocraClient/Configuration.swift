@@ -74,6 +74,9 @@ extension FetchClient {
             guard bodyBytesMax > 0 else {
                 throw .invalid("bodyBytesMax is \(bodyBytesMax), but must be positive")
             }
+            guard retryBudget.isValid else {
+                throw .invalid("the ratio and perSecondMin of retryBudget must be 0 or more")
+            }
         }
     }
 

@@ -26,6 +26,35 @@ struct LimiterTests {
         #expect(limiter.waitingCount == 0)
     }
 
+    @Test("a turn can be taken without waiting, while the burst lasts")
+    func withoutWaiting() {
+        let limiter = RateLimiter(perSecond: 1e-6, burst: 2)
+        #expect((0..<3).map { _ in limiter.tryAcquire(for: "a") } == [true, true, false])
+        #expect(limiter.tryAcquire(for: "b"))
+    }
+
+    @Test("a higher rate applies to the tasks that are already waiting")
+    func faster() async throws {
+        let limiter = RateLimiter(perSecond: 1e-6)
+        try await limiter.wait()
+        let tasks = (0..<3).map { _ in Task { try await limiter.wait() } }
+        #expect(try await eventually { limiter.waitingCount == 3 })
+        limiter.setRate(perSecond: 1_000)
+        for task in tasks { try await task.value }
+    }
+
+    @Test("a lower rate applies to the next turn, and a change gives no free turn")
+    func slower() async throws {
+        let limiter = RateLimiter(perSecond: 1e-3)
+        #expect(limiter.tryAcquire())
+        limiter.setRate(perSecond: 1e-3)
+        #expect(!limiter.tryAcquire())
+        limiter.setRate(perSecond: 1_000)
+        try await limiter.wait(for: "a")
+        limiter.setRate(perSecond: 1e-6)
+        #expect((0..<2).map { _ in limiter.tryAcquire(for: "b") } == [true, false])
+    }
+
     @Test("permits go to waiting tasks in arrival order, and skip a cancelled one")
     func order() async throws {
         let limiter = ConcurrencyLimiter(.init(limitMax: 1, limitInitial: 1))

@@ -10,12 +10,15 @@
 /// Source: M. Nygard, "Release It!", chapter "Circuit Breaker"; the doubling is that of exponential backoff.
 public struct CircuitBreakerMachine: Sendable, Equatable {
     /// The thresholds for opening and closing.
+    ///
+    /// Counts and times outside their ranges are clamped. A `failuresMin` above the default `window` raises
+    /// that too, as an `openMs` above the default `openMsMax` does.
     public struct Configuration: Sendable, Equatable {
         /// The number of recent calls to track, 1 to 64.
         public var window: Int
         /// The minimum number of failures that opens the breaker, 1 to `window`.
         public var failuresMin: Int
-        /// The minimum failure rate that opens the breaker, above 0 and at most 1.
+        /// The minimum failure rate that opens the breaker, from 0 to 1.
         public var failureRate: Double
         /// The first open period.
         public var openMs: Int
@@ -29,15 +32,24 @@ public struct CircuitBreakerMachine: Sendable, Equatable {
             window: Int = 20, failuresMin: Int = 5, failureRate: Double = 0.5, openMs: Int = 5_000,
             openMsMax: Int = 300_000, probesMax: Int = 1
         ) {
-            precondition((1...64).contains(window) && (1...window).contains(failuresMin))
-            precondition(failureRate > 0 && failureRate <= 1)
-            precondition(openMs > 0 && openMsMax >= openMs && probesMax > 0)
             self.window = window
             self.failuresMin = failuresMin
             self.failureRate = failureRate
             self.openMs = openMs
             self.openMsMax = openMsMax
             self.probesMax = probesMax
+            normalize()
+        }
+
+        mutating func normalize() {
+            precondition((0...1).contains(failureRate), "failureRate must be from 0 to 1")
+            window = window.clamped(to: 1...64)
+            failuresMin = failuresMin.clamped(to: 1...64)
+            order(&failuresMin, &window, highDefault: 20)
+            openMs = max(openMs, 1)
+            openMsMax = max(openMsMax, 1)
+            order(&openMs, &openMsMax, highDefault: 300_000)
+            probesMax = max(probesMax, 1)
         }
     }
 
@@ -88,6 +100,9 @@ public struct CircuitBreakerMachine: Sendable, Equatable {
 
     /// Closed, with an empty window.
     public init(_ configuration: Configuration = Configuration()) {
+        // The properties may have changed since the configuration was created.
+        var configuration = configuration
+        configuration.normalize()
         self.configuration = configuration
     }
 

@@ -31,25 +31,34 @@
 /// our own.
 public struct ConcurrencyLimitMachine: Sendable {
     /// The bounds of the limit.
+    ///
+    /// Values outside their ranges are clamped. A `limitMin` above the default `limitMax` raises that too.
     public struct Configuration: Sendable, Equatable {
         /// The lowest limit, at least 1.
         public var limitMin: Int
-        /// The highest limit, at most 1,000,000.
+        /// The highest limit, from 1 to 1,000,000.
         public var limitMax: Int
-        /// The limit before any measurement.
+        /// The limit before any measurement, from `limitMin` to `limitMax`.
         public var limitInitial: Int
         /// After this long without a response, earlier measurements lose weight.
         public var restMs: Int
 
         /// Creates a configuration.
         public init(limitMin: Int = 1, limitMax: Int = 1_000, limitInitial: Int = 20, restMs: Int = 60_000) {
-            precondition(
-                limitMin >= 1 && limitMax <= 1_000_000 && (limitMin...limitMax).contains(limitInitial))
-            precondition(restMs > 0)
             self.limitMin = limitMin
             self.limitMax = limitMax
             self.limitInitial = limitInitial
             self.restMs = restMs
+            normalize()
+        }
+
+        mutating func normalize() {
+            precondition(limitMax >= 1, "limitMax must be at least 1")
+            limitMin = limitMin.clamped(to: 1...1_000_000)
+            limitMax = min(limitMax, 1_000_000)
+            order(&limitMin, &limitMax, highDefault: 1_000)
+            limitInitial = limitInitial.clamped(to: limitMin...limitMax)
+            restMs = max(restMs, 1)
         }
     }
 
@@ -137,6 +146,9 @@ public struct ConcurrencyLimitMachine: Sendable {
 
     /// Starts at `limitInitial`, with no latency measured.
     public init(_ configuration: Configuration = Configuration()) {
+        // The properties may have changed since the configuration was created.
+        var configuration = configuration
+        configuration.normalize()
         self.configuration = configuration
         limit = configuration.limitInitial
         // Skip the first responses, because the fastest of the initial requests finish first.

@@ -20,7 +20,7 @@ public struct HedgeMachine: Sendable {
         public var quantile: Double
         /// The maximum ratio of second copies to requests, 0 to 1.
         public var budgetRatio: Double
-        /// The number of second copies that the budget can accumulate, 1 or more.
+        /// The number of second copies that the budget can accumulate, clamped to between 1 and 1,000,000.
         public var burst: Int
         /// The number of responses to measure before hedging starts, 1 to 1,000.
         public var samplesMin: Int
@@ -42,8 +42,9 @@ public struct HedgeMachine: Sendable {
         }
 
         func check() {
-            precondition(quantile > 0 && quantile < 1 && (0...1).contains(budgetRatio))
-            precondition((1...1_000_000).contains(burst) && delayMsMin >= 0)
+            precondition(quantile > 0 && quantile < 1, "quantile must be above 0 and below 1")
+            precondition((0...1).contains(budgetRatio), "budgetRatio must be from 0 to 1")
+            precondition(delayMsMin >= 0, "delayMsMin must be 0 or more")
             precondition(
                 (1...LatencyHistogram.fadeAt).contains(samplesMin), "samplesMin must be 1 to 1,000")
         }
@@ -113,7 +114,7 @@ public struct HedgeMachine: Sendable {
         var call = Call(id: id, startedAt: now)
         guard configuration.isEnabled else { return call }
         let share = UInt64(configuration.budgetRatio * Double(Self.copy))
-        earned = min(earned + share, UInt64(configuration.burst) * Self.copy)
+        earned = min(earned + share, UInt64(configuration.burst.clamped(to: 1...1_000_000)) * Self.copy)
         if isRepeatable, let delayNs {
             let (at, overflow) = now.nanoseconds.addingReportingOverflow(delayNs)
             call.hedgeAt = overflow ? nil : LoopInstant(nanoseconds: at)

@@ -1,3 +1,6 @@
+/// How much of a timer's lateness the tasks that wait for a rate make up for, by starting together.
+var turnCatchUpMsMax: Int { 10 }
+
 /// A rate limiter with one token bucket per key. A request takes a token from all of its keys or from none.
 ///
 /// Each bucket is stored as the time at which it will be full again, so idle keys need no memory. The caller
@@ -13,13 +16,13 @@ public struct RateLimitMachine<Key: Hashable & Sendable>: Sendable {
         /// How long before its key's `due` time a request may proceed. This is what allows bursts.
         let toleranceNs: UInt64
 
-        /// `perSecond` is above 0; `burst` is 1 or more, and 1 spaces requests evenly.
+        /// `perSecond` is above 0; a `burst` of 1 or less spaces requests evenly.
         public init(perSecond: Double, burst: Int = 1) {
-            precondition(perSecond > 0 && burst > 0, "perSecond and burst must be positive")
+            precondition(perSecond > 0, "perSecond must be above 0")
             // Clamps the interval to between 1 ns and about 31 years.
             let interval = min(max((1e9 / perSecond).rounded(), 1), 1e18)
             intervalNs = UInt64(interval)
-            let (tolerance, overflow) = intervalNs.multipliedReportingOverflow(by: UInt64(burst - 1))
+            let (tolerance, overflow) = intervalNs.multipliedReportingOverflow(by: UInt64(max(burst, 1) - 1))
             toleranceNs = overflow ? .max : tolerance
         }
     }
@@ -50,6 +53,15 @@ public struct RateLimitMachine<Key: Hashable & Sendable>: Sendable {
     /// Sets a key's limit, or restores the default if nil. Tokens already taken are not refunded.
     public mutating func setLimit(_ limit: Limit?, for key: Key) {
         limits[key] = limit
+    }
+
+    /// Replaces the default limit. The tokens that each key has taken come back at the new rate.
+    mutating func rescale(to limit: Limit, at now: LoopInstant) {
+        let factor = Double(limit.intervalNs) / Double((defaultLimit ?? limit).intervalNs)
+        defaultLimit = limit
+        for (key, next) in due where next > now.nanoseconds && limits[key] == nil {
+            due[key] = now.nanoseconds + UInt64(min(Double(next - now.nanoseconds) * factor, 1e18))
+        }
     }
 
     /// What `acquire` would say, without taking a token.

@@ -13,20 +13,27 @@
 public struct RetryBudget: Sendable {
     /// The budget's size and window.
     public struct Configuration: Sendable, Equatable {
-        /// Retries allowed per request, 0 or more.
+        /// Retries allowed per request, 0 or more. Infinity sets no limit.
         public var ratio: Double
         /// Retries allowed per second regardless of traffic, 0 or more.
         public var perSecondMin: Double
-        /// The length of the sliding window, from 10 ms to one day.
+        /// The length of the sliding window, clamped to between 10 ms and one day.
         public var windowMs: Int
 
         /// Creates a configuration.
         public init(ratio: Double = 0.2, perSecondMin: Double = 1, windowMs: Int = 10_000) {
-            precondition(ratio >= 0 && ratio.isFinite && perSecondMin >= 0 && perSecondMin.isFinite)
-            precondition(windowMs >= 10 && windowMs <= 86_400_000, "the window must be 10 ms to one day")
             self.ratio = ratio
             self.perSecondMin = perSecondMin
             self.windowMs = windowMs
+            normalize()
+        }
+
+        /// Whether neither rate is negative or NaN.
+        package var isValid: Bool { ratio >= 0 && perSecondMin >= 0 }
+
+        mutating func normalize() {
+            precondition(isValid, "ratio and perSecondMin must be 0 or more")
+            windowMs = windowMs.clamped(to: 10...86_400_000)
         }
     }
 
@@ -44,6 +51,9 @@ public struct RetryBudget: Sendable {
 
     /// Creates a budget with an empty window.
     public init(_ configuration: Configuration = Configuration()) {
+        // The properties may have changed since the configuration was created.
+        var configuration = configuration
+        configuration.normalize()
         self.configuration = configuration
     }
 
@@ -69,7 +79,8 @@ public struct RetryBudget: Sendable {
     public mutating func remaining(at now: LoopInstant) -> Int {
         _ = advance(to: now)
         let free = configuration.perSecondMin * Double(configuration.windowMs) / 1_000
-        let earned = configuration.ratio * Double(requestsHeld)
+        // Infinity times zero would be NaN.
+        let earned = requestsHeld == 0 ? 0 : configuration.ratio * Double(requestsHeld)
         // Rounds down to whole retries. The 1e-6 absorbs floating-point error.
         let left = (free + earned + 1e-6).rounded(.down) - Double(retriesHeld)
         return Int(min(max(left, 0), 1e15))

@@ -20,7 +20,7 @@ public struct RetryMachine: Sendable {
         public init(
             schedule: RetrySchedule, retriesMax: Int, budget: RetryBudget.Configuration = .init()
         ) {
-            precondition(retriesMax >= 0)
+            precondition(retriesMax >= 0, "retriesMax must be 0 or more")
             self.schedule = schedule
             self.retriesMax = retriesMax
             self.budget = budget
@@ -46,7 +46,7 @@ public struct RetryMachine: Sendable {
             us: Policy = Policy(schedule: .linear(stepMs: 1_000, maxMs: 10_000), retriesMax: 60),
             retryAfterMsMax: Int = 3_600_000
         ) {
-            precondition(retryAfterMsMax >= 0)
+            precondition(retryAfterMsMax >= 0, "retryAfterMsMax must be 0 or more")
             self.target = target
             self.path = path
             self.us = us

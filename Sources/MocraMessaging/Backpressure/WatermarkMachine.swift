@@ -7,7 +7,7 @@
 /// Source: the high and low watermarks of the System V STREAMS flow control (UNIX System V Release 4,
 /// Programmer's Guide: STREAMS, "Flow Control").
 public struct WatermarkMachine: Sendable, Equatable {
-    /// The watermarks.
+    /// The watermarks. A low one outside its range is clamped.
     public struct Configuration: Sendable, Equatable {
         /// The message count at which pressure starts, at least 1.
         public var messagesHigh: Int
@@ -27,8 +27,13 @@ public struct WatermarkMachine: Sendable, Equatable {
             self.messagesLow = messagesLow ?? messagesHigh / 2
             self.bytesHigh = bytesHigh
             self.bytesLow = bytesLow ?? bytesHigh / 2
-            precondition(self.messagesLow >= 0 && self.messagesLow < messagesHigh, "requires 0 <= low < high")
-            precondition(self.bytesLow >= 0 && self.bytesLow < bytesHigh, "requires 0 <= low < high")
+            normalize()
+        }
+
+        mutating func normalize() {
+            precondition(messagesHigh >= 1 && bytesHigh >= 1, "messagesHigh and bytesHigh must be at least 1")
+            messagesLow = messagesLow.clamped(to: 0...messagesHigh - 1)
+            bytesLow = bytesLow.clamped(to: 0...bytesHigh - 1)
         }
     }
 
@@ -47,6 +52,9 @@ public struct WatermarkMachine: Sendable, Equatable {
 
     /// Creates a machine that is not pressured.
     public init(_ configuration: Configuration) {
+        // The properties may have changed since the configuration was created.
+        var configuration = configuration
+        configuration.normalize()
         self.configuration = configuration
     }
 

@@ -107,7 +107,8 @@ public struct MessagePackLimits: Sendable, Equatable {
     /// Creates limits. The defaults are a depth of 128 and the format's own maximum sizes.
     @inlinable
     public init(depthMax: Int = 128, lengthBytesMax: Int = Int(UInt32.max), countMax: Int = Int(UInt32.max)) {
-        precondition(depthMax > 0 && lengthBytesMax >= 0 && countMax >= 0, "limits are out of range")
+        precondition(depthMax > 0, "depthMax must be at least 1")
+        precondition(lengthBytesMax >= 0 && countMax >= 0, "lengthBytesMax and countMax must be 0 or more")
         self.depthMax = depthMax
         self.lengthBytesMax = lengthBytesMax
         self.countMax = countMax

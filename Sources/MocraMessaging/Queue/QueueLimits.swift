@@ -18,7 +18,9 @@ public struct QueueLimits: Sendable, Equatable {
     public var laneStride: Int
     /// The fraction of `messagesMax` or `bytesMax` at which pressure starts, above 0 and at most 1.
     public var highWatermark: Double
-    /// The fraction to which both must fall for pressure to end, at least 0 and below `highWatermark`.
+    /// The fraction to which both must fall for pressure to end, at least 0.
+    ///
+    /// If it is not below `highWatermark`, pressure ends as soon as the queue is below that.
     public var lowWatermark: Double
 
     /// Creates limits. The defaults are one lane, no byte limit, and watermarks of 75% and 50%.
@@ -40,9 +42,8 @@ public struct QueueLimits: Sendable, Equatable {
         precondition(messagesMax > 0 && bytesMax > 0, "messagesMax and bytesMax must be positive")
         precondition((1...64).contains(lanes), "a queue must have 1 to 64 lanes")
         precondition(laneStride > 1, "laneStride must be greater than 1")
-        precondition(
-            highWatermark > 0 && highWatermark <= 1 && lowWatermark >= 0 && lowWatermark < highWatermark,
-            "0 <= low watermark < high watermark <= 1")
+        precondition(highWatermark > 0 && highWatermark <= 1, "highWatermark must be above 0 and at most 1")
+        precondition(lowWatermark >= 0, "lowWatermark must be 0 or more")
     }
 }
 
