@@ -67,7 +67,12 @@ let package = Package(
     traits: [
         .trait(
             name: "Client", description: "MocraFastPath and MocraClient, without adapters."),
-        .trait(name: "Full", description: "Every product.", enabledTraits: ["Client"]),
+        .trait(name: "Lifecycle", description: "MocraClientLifecycle.", enabledTraits: ["Client"]),
+        .trait(name: "NIO", description: "MocraClientNIO.", enabledTraits: ["Client"]),
+        .trait(name: "Observability", description: "MocraFastPathObservability.", enabledTraits: ["Client"]),
+        .trait(
+            name: "Full", description: "Every product.",
+            enabledTraits: ["Client", "Lifecycle", "NIO", "Observability"]),
         .trait(name: "Macros", description: "The @MessagePack macro, which needs swift-syntax."),
         .default(enabledTraits: ["Full"]),
     ],
@@ -107,10 +112,9 @@ let package = Package(
         .target(name: "MocraMessaging", dependencies: ["MocraMacros"], swiftSettings: swiftSettings),
         .macro(
             name: "MocraMacros",
-            dependencies: ["SwiftCompilerPlugin", "SwiftSyntax", "SwiftSyntaxBuilder", "SwiftSyntaxMacros"]
-                .map {
-                    .product(name: $0, package: "swift-syntax")
-                },
+            dependencies: ["CompilerPlugin", "Diagnostics", "Syntax", "SyntaxBuilder", "SyntaxMacros"].map {
+                .product(name: "Swift" + $0, package: "swift-syntax")
+            },
             swiftSettings: swiftSettings),
         // Foundation's types in MessagePack, as other languages write them.
         .target(
@@ -397,7 +401,7 @@ let package = Package(
         .executableTarget(
             name: "FetchWorkerExample",
             dependencies: [
-                "MocraClient", .product(name: "NIOCore", package: "swift-nio"),
+                "MocraClient", "MocraMessagingFoundation", .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
             ], path: "examples/fetch-worker/Sources/fetch-worker", packageAccess: false),
         // The engine's lower layers. None of these compiles the engine.
@@ -505,9 +509,13 @@ let package = Package(
 // Every other package and system library is behind a trait, so that SwiftPM neither fetches nor looks for
 // those that a consumer does not use.
 let systemLibraries = Set(package.targets.filter { $0.type == .system }.map(\.name))
+let targetTraits = [
+    "MocraMacros": "Macros", "CMocraIO": "Client", "MocraFastPath": "Client", "MocraClient": "Client",
+    "MocraClientLifecycle": "Lifecycle", "MocraClientNIO": "NIO",
+    "MocraFastPathObservability": "Observability",
+]
 for target in package.targets {
-    let isClient = ["CMocraIO", "MocraFastPath", "MocraClient"].contains(target.name)
-    let trait = target.type == .macro ? "Macros" : isClient ? "Client" : "Full"
+    let trait = targetTraits[target.name] ?? "Full"
     target.dependencies = target.dependencies.map { dependency in
         switch dependency {
         case .productItem(let name, let package?, _, _):
