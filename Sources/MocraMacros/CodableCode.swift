@@ -20,14 +20,19 @@ struct CodableCode {
     // returns to the direct route.
 
     var initializer: String {
+        // A struct with a constant cannot assign to `self`.
+        let fields = schema.fields.filter { !$0.isConstant }
+        let copy = fields.lines { "self.`\($1.name)` = value.`\($1.name)`" }
+        let target = schema.kind != .structure ? "self" : fields.isEmpty ? "_" : "let value"
         let direct = """
             if MessagePackContainers.isMessagePack(decoder: decoder) {
-            self = try decoder.singleValueContainer().decode(Self.self)
+            \(target) = try decoder.singleValueContainer().decode(Self.self)
+            \(schema.kind == .structure ? copy : "")
             return
             }
             """
         return """
-            public init(from decoder: any Swift.Decoder) throws {
+            public init(from decoder: any Swift.Decoder) throws\(schema.initializerClause) {
             \(schema.hasLayout ? direct : "")
             \(reading)
             }
@@ -65,7 +70,7 @@ struct CodableCode {
                 return """
                     case .`\(variant.name)`:
                     \(binding("let", for: payload)) = try cases.\(nestedContainer(variant))
-                    \(payload.lines { "let value\($0): \($1.type ?? "_") = \(read($1))" })
+                    \(payload.lines { "let value\($0): \($1.type ?? "_") = \(read($1, of: variant))" })
                     self = Self.`\(variant.name)`\(arguments)
                     """
             }
@@ -108,12 +113,26 @@ struct CodableCode {
     }
 
     private func read(_ field: Field) -> String {
+        let key = ".`\(field.name)`"
+        if schema.isExplicitNil, let value = field.initialValue {
+            return "try fields.contains(\(key)) ? MessagePackContainers.read(fields, \(key)) : (\(value))"
+        }
         let fallback = field.initialValue.map { ", default: \($0)" } ?? ""
-        return "try MessagePackContainers.read(fields, .`\(field.name)`\(fallback))"
+        return "try MessagePackContainers.read(fields, \(key)\(fallback))"
+    }
+
+    private func read(_ field: Field, of variant: Field) -> String {
+        guard let alias = field.alias else { return read(field) }
+        return """
+            try MessagePackContainers.read(cases, .`\(variant.name)`, alias: \(alias),
+            hasKey: fields.contains(.`\(field.name)`)) { () throws -> \(field.type ?? "_") in \(read(field)) }
+            """
     }
 
     private func write(_ value: String, _ field: Field) -> String {
-        "try MessagePackContainers.write(\(value), &fields, .`\(field.name)`)"
+        // Only the outer optional is omitted if it is nil.
+        let value = schema.isExplicitNil ? "Swift.Optional.some(\(value))" : value
+        return "try MessagePackContainers.write(\(value), &fields, .`\(field.name)`)"
     }
 }
 #endif

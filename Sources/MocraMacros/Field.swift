@@ -4,11 +4,15 @@ struct Field {
     let name: String
     /// A string literal.
     var key: String
+    /// Another key that is read, but never written.
+    var alias: String?
     var number: Int?
     /// An associated value's type. That of a property is inferred.
     var type: String?
     var initialValue: String?
-    /// A `let` with an initial value, which Codable writes but does not read.
+    /// The identifiers in the type's annotation that are `Codable` whenever that type is.
+    var codableNames: [String] = []
+    /// A `let` with an initial value, which Codable writes but does not read, or a union's tag.
     var isConstant = false
     /// An associated value's label.
     var label: String?

@@ -11,19 +11,28 @@ struct WritingCode {
         guard schema.kind == .structure else {
             return "switch self {\n\(schema.fields.lines { write($1) })\n}"
         }
-        return write(
-            schema.fields, schema.fields.map { "self.`\($0.name)`" }, options: schema.optionsArgument())
+        let values = schema.fields.map { "self.`\($0.name)`" }
+        return require(schema.fields, values) + "\n"
+            + write(schema.fields, values, options: schema.optionsArgument())
+    }
+
+    /// The only lines that fail to compile if a field is not `Codable`.
+    private func require(_ fields: [Field], _ values: [String]) -> String {
+        fields.lines {
+            "MessagePackFieldWriter.require(\($1.isConstant ? "encodable" : "codable"): \(values[$0]))"
+        }
     }
 
     private func write(_ variant: Field) -> String {
         let payload = variant.payload
         let values = payload.indices.map { "value\($0)" }
-        let pattern = variant.pattern
+        let pattern = variant.pattern + "\n" + require(payload, values)
+        if let tag = schema.tagField { return "\(pattern)\n\(write(variant, values, tag: tag))" }
         if schema.isRustEnum, payload.isEmpty { return "\(pattern)\nwriter.write(\(variant.key))" }
         let options = schema.optionsArgument(isArray: schema.isRustEnum && payload.isTuple ? true : nil)
         let contents =
             schema.isRustEnum && payload.isNewtype
-            ? "try writer.encode(value0)"
+            ? "try MessagePackFieldWriter.encode(value0, &writer)"
             : write(payload, values, options: "\(options), isStruct: \(schema.isRustEnum)")
         return """
             \(pattern)
@@ -35,13 +44,27 @@ struct WritingCode {
             """
     }
 
+    private func write(_ variant: Field, _ values: [String], tag: Field) -> String {
+        let name = schema.tagValue(of: variant)
+        guard variant.payload.isNewtype else {
+            return write([tag] + variant.payload, [name] + values, options: schema.optionsArgument())
+        }
+        return """
+            try MessagePackFieldWriter.tagged(\(tag.key), \(name), &writer) {
+            try MessagePackFieldWriter.encode(value0, &$0)
+            }
+            """
+    }
+
     private func write(_ fields: [Field], _ values: [String], options: String) -> String {
         if fields.isEmpty { return "_ = MessagePackFieldWriter(&writer, count: 0, present: 0, \(options))" }
-        let presences = values.map { "MessagePackFieldWriter.presence(of: \($0))" }
+        let presences = values.map {
+            schema.isExplicitNil ? "1" : "MessagePackFieldWriter.presence(of: \($0))"
+        }
         func writes(_ order: [Int]) -> String {
             order.map {
                 "try fields.write(\(fields[$0].identity), presence: \(presences[$0]), &writer) "
-                    + "{ try $0.encode(\(values[$0])) }"
+                    + "{ try MessagePackFieldWriter.encode(\(values[$0]), &$0) }"
             }.joined(separator: "\n")
         }
         let declared = writes(Array(fields.indices))

@@ -48,7 +48,10 @@ final class FoundationTypes: MessagePackForeignTypes {
             return exactCast(
                 try Date(reading: &reader, allowsNumbers: settings.readsDatesFromNumbers), to: type)
         }
-        if type == UUID.self { return exactCast(try UUID(reading: &reader), to: type) }
+        if type == UUID.self {
+            let uuid = try UUID(reading: &reader, allowsRawStrings: settings.readsBytesFromStrings)
+            return exactCast(uuid, to: type)
+        }
         if type == Decimal.self { return exactCast(try Decimal(reading: &reader), to: type) }
         if type == URL.self {
             guard let url = URL(string: try reader.readString()) else {
@@ -58,7 +61,7 @@ final class FoundationTypes: MessagePackForeignTypes {
         }
         // `Data` itself decodes an array of numbers, which is how serde writes a `Vec<u8>`.
         guard type == Data.self, try reader.peek() != .array else { return nil }
-        let bytes = try reader.readBinary()
+        let bytes = try settings.readsBytesFromStrings ? reader.readBytes() : reader.readBinary()
         return exactCast(unsafe bytes.withUnsafeBufferPointer { unsafe Data(buffer: $0) }, to: type)
     }
 }

@@ -5,15 +5,19 @@ import Foundation
 #endif
 
 extension UUID {
-    /// Reads the text form in either case, or a binary of 16 bytes.
+    /// Reads the text form in either case, or 16 bytes in a binary or, if allowed, in a string.
     @_lifetime(reader: copy reader)
-    init(reading reader: inout MessagePackReader) throws {
-        let number =
-            if try reader.peek() == .binary {
-                Self.number(binary: try reader.readBinary())
-            } else {
-                Self.number(text: try reader.readStringBytes())
-            }
+    init(reading reader: inout MessagePackReader, allowsRawStrings: Bool) throws {
+        let number: UInt128?
+        if allowsRawStrings {
+            let isText = try reader.peek() == .string
+            let bytes = try reader.readBytes()
+            number = isText && bytes.count != 16 ? Self.number(text: bytes) : Self.number(binary: bytes)
+        } else if try reader.peek() == .binary {
+            number = Self.number(binary: try reader.readBinary())
+        } else {
+            number = Self.number(text: try reader.readStringBytes())
+        }
         guard let number else { throw MessagePackValueError("the value is not a UUID") }
         self.init(uuid: unsafe unsafeBitCast(number.bigEndian, to: uuid_t.self))
     }

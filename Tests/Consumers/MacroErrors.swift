@@ -1,4 +1,4 @@
-// scripts/check-traits expects each of these types to fail to compile.
+// scripts/check-traits expects each of these types to get a diagnostic, and counts the "Once" ones.
 import MocraMessagingFoundation
 
 // Expected: only to a struct or an enum
@@ -56,3 +56,30 @@ extension Redacted {
 extension Renamed {
     enum BanCodingKeys: String, CodingKey { case id = "ID" }
 }
+
+// Once: warning: @MessagePack will not read
+@MessagePack struct Constant { let retries: Int = 3 }
+
+@MessagePack struct Intended {
+    let version = 2
+    enum CodingKeys: CodingKey { case version }
+}
+
+enum Outer {
+    // Once: error: @MessagePack cannot extend a type that is private
+    @MessagePack private struct Inner { var id: Int }
+}
+
+struct Opaque {}
+
+// Once: error: .*needs this field's type to be Codable
+@MessagePack struct Holding { var value: Opaque }
+
+// Expected: takes a tag only on an enum
+@MessagePack(tag: "type") struct Untaggable { var id: Int }
+
+// Expected: the tag's key among the values of get
+@MessagePack(tag: "type") enum Shadowed { case get(type: Int) }
+
+// Expected: needs a label for every value of move
+@MessagePack(tag: "type") enum Unlabelled { case move(Int, Int) }

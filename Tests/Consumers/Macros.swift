@@ -213,3 +213,169 @@ do {
 }
 let deep = (0..<70).reduce(Shape.point) { .pair($0, $1) }
 expect((try? read(Shape.self, deep)) == nil)
+
+func form(_ pairs: KeyValuePairs<String, MessagePackValue>) -> MessagePackValue {
+    .map(pairs.map { .init(.string($0), $1) })
+}
+
+func fromJSON<Value: Decodable>(_ type: Value.Type, _ text: String) throws -> Value {
+    try JSONDecoder().decode(type, from: Data(text.utf8))
+}
+
+// MARK: Keys
+
+@MessagePack(.snakeCase) enum Event: Equatable {
+    case userCreated(userID: Int?, retryCount: Int = 3)
+    case clash(userID: Int, userId: Int)
+}
+
+let created = Event.userCreated(userID: 7, retryCount: 1)
+try has(created, form: ["user_created": form(["user_id": .integer(7), "retry_count": .integer(1)])])
+try has(
+    Event.clash(userID: 1, userId: 2), form: ["clash": form(["userID": .integer(1), "userId": .integer(2)])])
+try bothRoutesAgree(on: created)
+let asReleased = ["user_created": ["userID": 7, "retryCount": 1]]
+try expect(read(Event.self, asReleased) == created)
+try expect(read(ThroughCodable<Event>.self, asReleased).value == created)
+try expect(fromJSON(Event.self, #"{"user_created":{"userID":7,"retryCount":1}}"#) == created)
+try expect(fromJSON(Event.self, #"{"user_created":{"userID":null}}"#) == .userCreated(userID: nil))
+expect((try? read(Event.self, ["user_created": ["userID": 7, "user_id": 8]])) == nil)
+expect((try? fromJSON(Event.self, #"{"user_created":{"userID":7,"user_id":8}}"#)) == nil)
+
+let bytesKey = MessagePackValue.map([.init(.binary(Array("base_url_path".utf8)), .string("/a"))])
+try expect(read(Job.self, bytesKey) == Job(baseURLPath: "/a"))
+try expect(read(ThroughCodable<Job>.self, bytesKey).value == Job(baseURLPath: "/a"))
+
+// MARK: Nil and absent
+
+@MessagePack(.explicitNil) struct Call: Equatable {
+    var timeout: Int? = 30
+    var author: String?
+    var retries = 3
+}
+
+@MessagePack(.explicitNil) enum Wait: Equatable { case until(timeout: Int? = 30) }
+
+try has(Call(timeout: nil), form: form(["timeout": .nil, "author": .nil, "retries": .integer(3)]))
+try has(Wait.until(timeout: nil), form: ["until": form(["timeout": .nil])])
+try bothRoutesAgree(on: Call(timeout: nil))
+try bothRoutesAgree(on: Wait.until(timeout: nil))
+try expect(read(Call.self, form([:])) == Call())
+try expect(read(Wait.self, ["until": form([:])]) == .until())
+try expect(read(Call.self, [Int?](repeating: nil, count: 3)) == Call(timeout: nil))
+try expect(fromJSON(Call.self, "{}") == Call())
+try expect(fromJSON(Call.self, #"{"timeout":null}"#) == Call(timeout: nil))
+
+var nilEncoder = MessagePackEncoder()
+nilEncoder.writesExplicitNil = true
+try expect(
+    nilEncoder.encode(Mixed(description: "a")) == nilEncoder.encode(Synthesized.Mixed(description: "a")))
+
+// MARK: Tagged unions
+
+@MessagePack struct Put: Equatable { var key: String }
+@MessagePack(.array) struct Point: Equatable { var x, y: Int }
+
+@MessagePack(tag: "type") indirect enum Operation: Equatable {
+    case stop
+    case ban(userID: Int, note: String? = nil)
+    case put(Put)
+    case plain(Plain)
+    case counts([String: Int])
+    case move(Point)
+    case number(Int)
+    case again(Operation)
+}
+
+@MessagePack(tag: "kind", .array, .snakeCase) enum Step: Equatable { case moveTo(Int, Int), stop }
+
+@MessagePack(tag: "op", .fieldNumbers) enum Opcode: Equatable {
+    case get(key: String)
+    enum CodingKeys: Int, CodingKey { case get = 4 }
+}
+
+try has(Operation.stop, form: ["type": "Stop"])
+try has(Operation.ban(userID: 1), form: form(["type": .string("Ban"), "user_id": .integer(1)]))
+try has(Operation.put(Put(key: "k")), form: form(["type": .string("Put"), "key": .string("k")]))
+try has(Operation.plain(Plain(shapes: [])), form: form(["type": .string("Plain"), "shapes": .array([])]))
+try has(Operation.counts(["a": 1]), form: form(["type": .string("Counts"), "a": .integer(1)]))
+try has(Operation.move(Point(x: 1, y: 2)), form: [MessagePackValue.string("Move"), .integer(1), .integer(2)])
+try has(Step.moveTo(1, 2), form: [MessagePackValue.string("move_to"), .integer(1), .integer(2)])
+try has(Step.stop, form: ["stop"])
+try has(Opcode.get(key: "k"), form: form(["op": .integer(4), "key": .string("k")]))
+try bothRoutesAgree(on: [Operation.stop, .ban(userID: 1, note: "a"), .put(Put(key: "k")), .counts(["a": 1])])
+try expect(read(Operation.self, form(["user_id": .integer(1), "type": .string("Ban")])) == .ban(userID: 1))
+try expect(read(Operation.self, form(["a": .integer(1), "type": .string("Counts")])) == .counts(["a": 1]))
+try expect(read(Operation.self, ["Put", "k"]) == .put(Put(key: "k")))
+expect((try? read(Operation.self, ["type": "Other"])) == nil)
+expect((try? read(Operation.self, ["key": "k"])) == nil)
+expect((try? read(Operation.self, [String]())) == nil)
+expect((try? read(Operation.self, form(["type": .string("Stop"), "type": .string("Ban")]))) == nil)
+expect((try? read(Operation.self, [String](repeating: "Again", count: 200) + ["Stop"])) == nil)
+expect((try? MessagePackEncoder().encode(Operation.number(1))) == nil)
+expect((try? MessagePackEncoder().encode(Operation.counts(["type": 1]))) == nil)
+
+// MARK: Shapes that Codable accepts
+
+@MessagePack(.array) struct Notification: Equatable {
+    let type = 2
+    let method: String
+    enum CodingKeys: CodingKey { case type, method }
+}
+
+@MessagePack(.fieldNumbers) struct Version: Equatable {
+    let major = 1
+    enum CodingKeys: Int, CodingKey { case major = 5 }
+}
+
+@MessagePack struct Listing<Item> { var items: [Item] }
+@MessagePack struct Keyed<Item> { var items: [String: Item?] }
+@MessagePack enum Either<Left, Right> { case left(Left), right(value: Right) }
+@MessagePack struct Identifier<Owner>: Equatable { var number: Int }
+@MessagePack struct Reference<Owner>: Equatable { var id: Identifier<Owner> }
+@MessagePack struct Bounded<Item>: Equatable where Item: Codable & Equatable { var item: Item }
+
+extension Listing: Codable where Item: Codable {}
+extension Listing: Equatable where Item: Equatable {}
+extension Keyed: Equatable where Item: Equatable {}
+extension Either: Equatable where Left: Equatable, Right: Equatable {}
+
+public enum Holder {
+    @MessagePack fileprivate struct Inner: Equatable { var size = 1 }
+    @MessagePack public struct Open<Item> { var item: Item }
+}
+
+public extension Holder {
+    @MessagePack struct Inherited<Item> { var item: Item }
+}
+
+@MessagePack private struct Secret<Item> { var item: Item }
+
+extension Synthesized {
+    struct Listing<Item> { var items: [Item] }
+    enum Either<Left: Codable, Right: Codable>: Codable { case left(Left), right(value: Right) }
+
+    struct Notification: Codable {
+        let type = 2
+        let method: String
+        enum CodingKeys: CodingKey { case type, method }
+    }
+}
+
+extension Synthesized.Listing: Codable where Item: Codable {}
+
+var arrayEncoder = MessagePackEncoder()
+arrayEncoder.writesStructsAsArrays = true
+try expect(
+    MessagePackEncoder().encode(Notification(method: "a"))
+        == arrayEncoder.encode(Synthesized.Notification(method: "a")))
+try has(Notification(method: "a"), form: [MessagePackValue.integer(2), .string("a")])
+try has(Version(), form: [5: 1])
+try matches(Listing(items: [1]), twin: Synthesized.Listing(items: [1]))
+try matches(Either<Int, String>.right(value: "a"), twin: Synthesized.Either<Int, String>.right(value: "a"))
+try has(Holder.Inner(), form: ["size": 1])
+try bothRoutesAgree(on: Listing(items: [Plain(shapes: [.point])]))
+try bothRoutesAgree(on: Keyed(items: ["a": 1]))
+try bothRoutesAgree(on: Either<Int, String>.left(1))
+try bothRoutesAgree(on: Reference<() -> Void>(id: Identifier(number: 1)))
+try bothRoutesAgree(on: Bounded(item: 1))

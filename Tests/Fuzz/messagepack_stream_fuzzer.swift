@@ -8,7 +8,15 @@
     var c: [String: [Int16]]?
     var d: Command?
     var e: Plain?
-    enum CodingKeys: Int, CodingKey { case a, b, c = 3, d, e }
+    var f: Union?
+    enum CodingKeys: Int, CodingKey { case a, b, c = 3, d, e, f }
+}
+
+@MessagePack(tag: "t", .snakeCase, .explicitNil) private indirect enum Union: Equatable {
+    case u
+    case s(x: Int? = 1, y: [UInt8] = [])
+    case n(Node)
+    case c([String: Union])
 }
 
 @MessagePack(.rustEnum) private indirect enum Command: Equatable {
@@ -58,6 +66,7 @@ public func fuzzOne(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
     var decoder = MessagePackDecoder(limits: MessagePackLimits(depthMax: 16))
     decoder.readsStructsFromArrays = true
     decoder.usesFieldNumbers = size.isMultiple(of: 2)
+    decoder.readsBytesFromStrings = size.isMultiple(of: 5)
     let whole = Outcome([input[...]], decoder)
     precondition(Outcome(input.indices.map { input[$0...$0] }, decoder) == whole)
     // Errors are slow, so an input with many is split only into single bytes.

@@ -52,9 +52,9 @@ struct KeyedEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
     func encode(_ value: UInt128, forKey key: Key) { field(key) { $0.put(value) } }
     func encode(_ value: some Encodable, forKey key: Key) throws { try slot(key).encode(value, at: key) }
 
-    /// A map omits an absent value, but an array needs all its fields.
+    /// By default a map omits an absent value, but an array needs all its fields.
     private func omit(_ key: Key) {
-        if encoder.isPositional { slot(key).putNil() }
+        if encoder.isPositional || encoder.buffer.settings.writesExplicitNil { slot(key).putNil() }
     }
 
     func encodeIfPresent(_ value: Bool?, forKey key: Key) {

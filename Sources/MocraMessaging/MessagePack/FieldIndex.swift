@@ -1,6 +1,7 @@
 /// Finds the value of a coding key in a map, or in an array that holds a struct's fields.
 ///
-/// Strings are compared as bytes, because `String` treats equivalent forms as equal.
+/// Strings are compared as bytes, because `String` treats equivalent forms as equal. A binary key names the
+/// same field as a string with its bytes.
 struct FieldIndex {
     private enum MapKey: Hashable {
         case text([UInt8])
@@ -70,6 +71,10 @@ struct FieldIndex {
             defer { index = nextKey(index, in: source) }
             do throws(MessagePackError) {
                 let key = try source.read(index) { (reader) throws(MessagePackError) -> Key? in
+                    if source.kind(index) == .binary, Key.hasFieldPositions {
+                        let name = Array(copying: try reader.readBinary())
+                        return String(validating: name, as: UTF8.self).flatMap(Key.init(stringValue:))
+                    }
                     guard source.kind(index) == .integer else {
                         return Key(stringValue: try reader.readString())
                     }
@@ -194,6 +199,7 @@ struct FieldIndex {
                 // No `CodingKey` can stand for other kinds, or for an integer outside `Int`'s range.
                 switch try reader.peek() {
                 case .string: return .text(Array(copying: try reader.readStringBytes()))
+                case .binary: return .text(Array(copying: try reader.readBinary()))
                 case .integer: return (try? reader.readInteger()).map(MapKey.integer)
                 default: return nil
                 }

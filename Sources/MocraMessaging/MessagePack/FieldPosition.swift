@@ -24,6 +24,7 @@ func isDictionary(_ type: Any.Type) -> Bool {
     return unsafe descriptor(of: type) == descriptor(of: [Int: Int].self)
 }
 
+@usableFromInline
 func isOptional(_ type: Any.Type) -> Bool { TypeKind(of: type) == .optional }
 
 extension CodingKey {

@@ -28,6 +28,10 @@ public struct MessagePackDecoder: Sendable {
     ///
     /// If false, `Date(from:)` also refuses a number. The standard mode ignores this.
     public var allowsOpaqueWrappers = true
+    /// Whether `[UInt8]`, `Data` and other sequences of bytes accept any string, even one that is not UTF-8.
+    ///
+    /// A `MessagePackValue` then holds a string that is not UTF-8 as `binary`. `String` still refuses it.
+    public var readsBytesFromStrings: Bool = false
 
     let mode: MessagePackMode
 

@@ -21,6 +21,12 @@ public struct MessagePackEncoder: Sendable {
     /// Whether every dictionary is a map. Codable writes most types of keys in an array, with their values.
     /// The default is true only in the serde mode.
     public var writesDictionariesAsMaps = false
+    /// Whether an optional field that is nil keeps its key, so that the reader does not apply a default.
+    public var writesExplicitNil: Bool = false
+    /// Whether bytes that would be a binary are a string instead, for peers that have no binary type.
+    ///
+    /// Such a string need not be UTF-8. Read it with the decoder's `readsBytesFromStrings`.
+    public var writesBytesAsStrings: Bool = false
     /// Whether a type may write a lone `Double` that it does not store, as one that keeps only a closure
     /// does. The number may be a `Date`, as seconds since 2001.
     ///

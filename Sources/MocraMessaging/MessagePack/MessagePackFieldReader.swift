@@ -76,6 +76,7 @@ public struct MessagePackFieldReader {
     static func readKey(_ reader: inout MessagePackReader) throws -> (KeyKind, Int) {
         let found = try reader.peek()
         if found == .string { return (.name, try reader.readUncheckedStringBytes().count) }
+        if found == .binary { return (.name, try reader.readBinary().count) }
         if found == .integer, let number: Int = try? reader.readInteger() { return (.number, number) }
         try reader.skip()
         return (.other, 0)
@@ -103,6 +104,14 @@ public struct MessagePackFieldReader {
     public func skipAbsent(_ reader: inout MessagePackReader) throws -> Bool {
         guard isArray else { return false }
         return try reader.readNilIfPresent()
+    }
+
+    /// Like `skipAbsent`, but leaves the nil of an optional field, for which it is a value.
+    @inlinable @inline(__always)
+    public func skipAbsent<Value>(_ reader: inout MessagePackReader, unlessOptional slot: inout Value?) throws
+        -> Bool
+    {
+        try isArray && !isOptional(Value.self) && reader.readNilIfPresent()
     }
 
     /// Fills the current field's slot with the result of `body`, and adds the name to an error's path.
@@ -157,6 +166,10 @@ public struct MessagePackFieldReader {
     /// An absent optional is nil whatever its default, because that is how nil is written.
     @inlinable @inline(__always)
     public func take<Value>(_ slot: inout Value??, default value: Value?) -> Value? { slot.take() ?? nil }
+
+    /// The value of a field that has a default, in a type that writes nil. Only an absent key selects it.
+    @inlinable @inline(__always)
+    public func take<Value>(_ slot: inout Value?, absent value: Value) -> Value { slot.take() ?? value }
 
     /// The error for a case that `type` does not have.
     public func unknownCase(of type: Any.Type) -> DecodingError {

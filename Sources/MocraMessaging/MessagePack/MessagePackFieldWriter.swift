@@ -2,6 +2,7 @@
 public struct MessagePackFieldWriter {
     @usableFromInline var isArray: Bool
     @usableFromInline var usesNumbers: Bool
+    @usableFromInline var writesNil: Bool = false
     @usableFromInline var position = 0
 
     /// Starts `count` fields, of which `present` are not nil.
@@ -18,9 +19,10 @@ public struct MessagePackFieldWriter {
         if let output = unsafe writer.output {
             if isStruct, unsafe output.pointee.settings.writesStructsAsArrays { isArray = true }
             if unsafe output.pointee.settings.usesFieldNumbers { usesNumbers = true }
+            writesNil = unsafe output.pointee.settings.writesExplicitNil
         }
         if !isArray {
-            writer.writeMapHeader(count: present)
+            writer.writeMapHeader(count: writesNil ? count : present)
         } else if usesNumbers, let numberMax {
             writer.writeArrayHeader(count: numberMax + 1)
         } else {
@@ -39,7 +41,9 @@ public struct MessagePackFieldWriter {
     @inlinable @inline(__always)
     public static func presence<Value>(of value: Value?) -> Int { value == nil ? 0 : 1 }
 
-    /// Writes a field's key, and then its value with `body`. A map omits a field whose presence is 0.
+    /// Writes a field's key, and then its value with `body`.
+    ///
+    /// A map omits a field whose presence is 0, unless the encoder has `writesExplicitNil`.
     @inlinable @inline(__always)
     public mutating func write(
         _ name: StaticString, number: Int?, presence: Int, _ writer: inout MessagePackWriter,
@@ -50,7 +54,7 @@ public struct MessagePackFieldWriter {
                 for _ in position..<number { writer.writeNil() }
                 position = number + 1
             }
-        } else if presence == 0 {
+        } else if presence == 0, !writesNil {
             return
         } else if usesNumbers, let number {
             writer.write(number)

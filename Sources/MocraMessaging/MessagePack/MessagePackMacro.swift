@@ -2,12 +2,24 @@
 /// Conforms a struct or an enum to `MessagePackCodable`, and so to `Codable`. It needs the trait `Macros`.
 ///
 /// `CodingKeys` in the type's body rename, number, order or leave out fields, as they do for `Codable`. A
-/// missing field keeps its property's initial value, except that a missing optional is nil.
+/// missing field keeps its property's initial value, except that a missing optional is nil unless the type
+/// has the option `explicitNil`. A `let` with an initial value is written but never read.
 @attached(member, conformances: RawRepresentable, names: arbitrary)
 @attached(
-    extension, conformances: MessagePackCodable, names: named(init(messagePack:)), named(write(messagePack:)),
-    named(init(from:)), named(encode(to:)))
+    extension, conformances: MessagePackCodable, Decodable, Encodable, names: named(init(messagePack:)),
+    named(write(messagePack:)), named(init(from:)), named(encode(to:)))
 public macro MessagePack(_ options: MessagePackOptions...) =
+    #externalMacro(module: "MocraMacros", type: "MessagePackMacro")
+
+/// Conforms an enum to `MessagePackCodable`, as a union whose field `tag` names the case.
+///
+/// With the tag "type", `case ban(userID: Int)` is `{"type": "Ban", "user_id": 1}`, or `["Ban", 1]` with the
+/// option `array`. A case with one unlabelled value has that value's fields.
+@attached(member, conformances: RawRepresentable, names: arbitrary)
+@attached(
+    extension, conformances: MessagePackCodable, Decodable, Encodable, names: named(init(messagePack:)),
+    named(write(messagePack:)), named(init(from:)), named(encode(to:)))
+public macro MessagePack(tag: StaticString, _ options: MessagePackOptions...) =
     #externalMacro(module: "MocraMacros", type: "MessagePackMacro")
 
 /// Reads and writes Codable's containers, for code that `@MessagePack` generates.
@@ -49,6 +61,40 @@ public enum MessagePackContainers {
         try fields.decodeIfPresent(Value.self, forKey: key)
     }
 
+    /// Throws, because the field is not `Decodable`. `MessagePackFieldWriter.require` reports that earlier.
+    @_disfavoredOverload
+    public static func read<Key, Value>(
+        _ fields: KeyedDecodingContainer<Key>, _ key: Key, default value: Value? = nil
+    ) throws -> Value {
+        throw undecodable(Value.self)
+    }
+
+    /// Reads an associated value from the key `alias` if the case has it, and otherwise with `body`.
+    ///
+    /// It is an error if the case has both that key and the usual one, as `hasKey` tells.
+    public static func read<Key, Value>(
+        _ cases: KeyedDecodingContainer<Key>, _ key: Key, alias: String, hasKey: Bool,
+        _ body: () throws -> Value
+    ) throws -> Value {
+        let name = NameKey(stringValue: alias)
+        guard let fields = try? cases.nestedContainer(keyedBy: NameKey.self, forKey: key),
+            fields.contains(name), let type = Value.self as? any Decodable.Type
+        else { return try body() }
+        guard !hasKey, let value = try fields.decode(type, forKey: name) as? Value else {
+            let text = "the value has two keys, of which one is in snake case"
+            throw DecodingError.dataCorruptedError(forKey: name, in: fields, debugDescription: text)
+        }
+        return value
+    }
+
+    /// Throws, because the field is not `Encodable`. `MessagePackFieldWriter.require` reports that earlier.
+    @_disfavoredOverload
+    public static func write<Key, Value>(
+        _ value: Value, _ fields: inout KeyedEncodingContainer<Key>, _ key: Key
+    ) throws {
+        throw unencodable(Value.self, "\(Value.self) is not Encodable")
+    }
+
     /// Writes a required field.
     public static func write<Key, Value: Encodable>(
         _ value: Value, _ fields: inout KeyedEncodingContainer<Key>, _ key: Key
@@ -85,4 +131,16 @@ public enum MessagePackContainers {
         return value
     }
 }
+#else
+// These only name the missing trait. They are never expanded, so any built-in macro serves as a definition.
+
+/// Conforms a struct or an enum to `MessagePackCodable`. It needs the trait `Macros`.
+@available(*, unavailable, message: "it needs mocra's package trait Macros: add it to `traits:`")
+@attached(peer)
+public macro MessagePack(_ options: MessagePackOptions...) = #isolation
+
+/// Conforms an enum to `MessagePackCodable`, as a tagged union. It needs the trait `Macros`.
+@available(*, unavailable, message: "it needs mocra's package trait Macros: add it to `traits:`")
+@attached(peer)
+public macro MessagePack(tag: StaticString, _ options: MessagePackOptions...) = #isolation
 #endif

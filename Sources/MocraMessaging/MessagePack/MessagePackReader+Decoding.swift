@@ -10,6 +10,16 @@ struct DecodingInput {
     func read<Direct: MessagePackCodable, Value>(
         _ direct: Direct.Type, at offset: inout Int, depth: Int
     ) throws -> Value {
+        try read(at: &offset, depth: depth) {
+            unsafe unsafeBitCast(try Direct(messagePack: &$0), to: Value.self)
+        }
+    }
+
+    /// Runs `body` on a reader that has these settings, and advances `offset`.
+    @inline(__always)
+    func read<Value>(
+        at offset: inout Int, depth: Int, _ body: (inout MessagePackReader) throws -> Value
+    ) throws -> Value {
         let bytes = bytes
         return unsafe try withUnsafePointer(to: self) { context in
             var reader = MessagePackReader(bytes.span, limits: settings.limits)
@@ -17,7 +27,7 @@ struct DecodingInput {
             reader.depth = depth
             unsafe reader.context = context
             defer { offset = reader.position }
-            return unsafe unsafeBitCast(try Direct(messagePack: &reader), to: Value.self)
+            return try body(&reader)
         }
     }
 }
@@ -98,9 +108,9 @@ extension MessagePackReader {
         return try numbers.read([Element].self, at: &offset, depth: depth)
     }
 
-    /// Encodes a binary value again as an array of numbers, which is how `Data` and similar types decode.
+    /// Encodes a binary or a string again as an array of numbers, which is how `Data` decodes.
     mutating func readBinaryAsArray() throws(MessagePackError) -> [UInt8] {
-        let bytes = try readBinary()
+        let bytes = try readBytes()
         // Two bytes a number at most, and five for the header.
         var array = [UInt8](repeating: 0, count: 2 * bytes.count + 5)
         var writer = MessagePackWriter(array.mutableSpan)

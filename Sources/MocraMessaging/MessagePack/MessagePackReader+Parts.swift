@@ -74,7 +74,7 @@ extension MessagePackReader {
     @inlinable @inline(__always)
     @_lifetime(copy self)
     @_lifetime(self: copy self)
-    package mutating func readUncheckedStringBytes() throws(MessagePackError) -> Span<UInt8> {
+    public mutating func readUncheckedStringBytes() throws(MessagePackError) -> Span<UInt8> {
         let found = try marker()
         if found & 0xe0 == MessagePackMarker.stringMin {
             return try take(header: 1, length: Int(found & 0x1f))

@@ -175,6 +175,26 @@ public struct MessagePackReader: ~Escapable {
         }
     }
 
+    /// Reads a binary, or a string without validating it as UTF-8.
+    @inlinable
+    @_lifetime(copy self)
+    @_lifetime(self: copy self)
+    public mutating func readBytes() throws(MessagePackError) -> Span<UInt8> {
+        if try peek() == .string { return try readUncheckedStringBytes() }
+        return try readBinary()
+    }
+
+    /// Reads the next value and its contents as they are encoded. `MessagePackWriter.append` writes them.
+    ///
+    /// Like `skip`, it neither validates UTF-8 nor limits the depth.
+    @_lifetime(copy self)
+    @_lifetime(self: copy self)
+    public mutating func readEncodedValue() throws(MessagePackError) -> Span<UInt8> {
+        let start = position
+        try skip()
+        return input.extracting(start..<position)
+    }
+
     /// An extension's type and how many bytes it has, which `readExtensionBytes` reads.
     @inlinable
     public func peekExtension() throws(MessagePackError) -> (type: Int8, byteCount: Int) {

@@ -82,7 +82,13 @@ extension MessagePackReader {
             let single = found == MessagePackMarker.float32
             let number = try readDouble()
             return single ? .float(Float(number)) : .double(number)
-        case .string: return .string(try readString())
+        case .string:
+            do throws(MessagePackError) {
+                return .string(try readString())
+            } catch {
+                guard error.kind == .invalidUTF8, settings.readsBytesFromStrings else { throw error }
+                return .binary(Array(copying: try readUncheckedStringBytes()))
+            }
         case .binary: return .binary(Array(copying: try readBinary()))
         case .array, .map: return try readContainer(found, depth: depth + 1)
         case .extension:
@@ -124,7 +130,9 @@ extension MessagePackWriter {
         case .float(let number): write(number)
         case .double(let number): write(number)
         case .string(let text): write(text)
-        case .binary(let bytes): writeBinary(bytes.span)
+        case .binary(let bytes):
+            writeBytesHeader(byteCount: bytes.count)
+            append(bytes.span)
         case .timestamp(let moment): write(moment)
         case .extension(let type, let bytes): writeExtension(type: type, bytes.span)
         case .array(let values):

@@ -71,7 +71,16 @@ extension MessagePackWriter {
 
     mutating func beginBinary(byteCount: Int) throws {
         guard byteCount <= UInt32.max else { throw unencodable([UInt8].self, "a binary must be under 4 GiB") }
-        writeBinaryHeader(byteCount: byteCount)
+        writeBytesHeader(byteCount: byteCount)
+    }
+
+    /// Starts a binary, or a string if the encoder has `writesBytesAsStrings`.
+    mutating func writeBytesHeader(byteCount: Int) {
+        if let output = unsafe output, unsafe output.pointee.settings.writesBytesAsStrings {
+            writeStringHeader(byteCount: byteCount)
+        } else {
+            writeBinaryHeader(byteCount: byteCount)
+        }
     }
 
     @inlinable

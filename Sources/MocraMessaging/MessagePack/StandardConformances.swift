@@ -92,10 +92,13 @@ extension UInt64: MessagePackCodable {}
 extension UInt128: MessagePackCodable {}
 
 extension UInt8: MessagePackCodable {
-    /// Reads a binary, or an array of numbers.
+    /// Reads a binary or an array of numbers, or a string if the decoder has `readsBytesFromStrings`.
     public static func readArray(messagePack reader: inout MessagePackReader) throws -> [UInt8] {
-        guard try reader.peek() == .binary else { return try reader.readElements() }
-        return Array(copying: try reader.readBinary())
+        let kind = try reader.peek()
+        guard kind == .binary || kind == .string && reader.settings.readsBytesFromStrings else {
+            return try reader.readElements()
+        }
+        return Array(copying: try reader.readBytes())
     }
 
     /// Writes a binary, or an array of numbers in the serde mode.

@@ -244,7 +244,7 @@ final class ValueDecoder: Decoder {
         let isMap = source.kind(index) == .map && valueType.map(isDictionary) == true
         if source.settings.mode.isSerde, !isMap, let halves = try durationHalves() { return halves }
         do {
-            let decoder = source.kind(index) == .binary ? try numbers() : self
+            let decoder = holdsBytes ? try numbers() : self
             decoder.elementCount = try decoder.enter(isArray: !isMap) * (isMap ? 2 : 1)
             return UnkeyedDecoder(decoder: decoder)
         } catch {
@@ -253,6 +253,16 @@ final class ValueDecoder: Decoder {
     }
 
     func singleValueContainer() -> any SingleValueDecodingContainer { SingleDecoder(decoder: self) }
+
+    /// Whether an unkeyed container gets this value's bytes as its elements.
+    private var holdsBytes: Bool {
+        func isBytes<Value: Sequence>(_ type: Value.Type) -> Bool { Value.Element.self == UInt8.self }
+        let kind = source.kind(index)
+        guard kind == .string, source.settings.readsBytesFromStrings,
+            let sequence = valueType as? any Sequence.Type
+        else { return kind == .binary }
+        return isBytes(sequence)
+    }
 
     private func enter(isArray: Bool) throws(MessagePackError) -> Int {
         guard depth < source.settings.limits.depthMax else { throw MessagePackError(.tooDeep, at: offset) }

@@ -43,6 +43,14 @@ public struct MessagePackStreamDecoder: Sendable {
 
     /// Decodes the next message, or returns nil if it is not complete yet.
     public mutating func next<Value: Decodable>(_ type: Value.Type) throws -> Value? {
+        guard let message = try nextFrame() else { return nil }
+        return try decoder.decode(type, from: message)
+    }
+
+    /// Returns the next message as it was encoded, or nil if it is not complete yet.
+    ///
+    /// Its structure and size are checked, but not its depth or its UTF-8.
+    public mutating func nextFrame() throws(MessagePackError) -> [UInt8]? {
         try scan()
         guard left == 0, scanned <= buffer.count else { return nil }
         var message: [UInt8]
@@ -58,7 +66,7 @@ public struct MessagePackStreamDecoder: Sendable {
             start = scanned
         }
         left = 1
-        return try decoder.decode(type, from: message)
+        return message
     }
 
     /// Throws `truncated` if any bytes have not been decoded.
