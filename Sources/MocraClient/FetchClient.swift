@@ -22,7 +22,7 @@ public final class FetchClient: Sendable {
     let defaults: CallDefaults
     /// The transport's fetcher, or nil if the transport is not a plain `NetworkTransport`. Calling it
     /// directly saves two async frames for each request.
-    private let fetcher: Fetcher?
+    let fetcher: Fetcher?
 
     /// Starts the client's threads.
     /// - Errors: `.config` when a setting is out of range, or a file that it names is not readable.

@@ -54,7 +54,9 @@ struct ClientGuideTests {
     func isCompiled() throws {
         let service = TestData.packageRoot + "/examples/link-service/Sources/link-service/Main.swift"
         let middleware = TestData.packageRoot + "/Tests/ClientTests/ClientMiddlewareTests.swift"
-        let code = try [#filePath, service, middleware].map(readText).joined().filter { !$0.isWhitespace }
+        let limiter = TestData.packageRoot + "/Tests/ClientTests/OriginLimiterTests.swift"
+        let files = [#filePath, service, middleware, limiter]
+        let code = try files.map(readText).joined().filter { !$0.isWhitespace }
         let text = try readText(TestData.packageRoot + "/docs/http-client.md")
         let blocks = text.components(separatedBy: "```swift\n").dropFirst()
         try #require(!blocks.isEmpty)

@@ -14,6 +14,7 @@ let package = Package(
             name: "fetch-worker",
             dependencies: [
                 .product(name: "MocraClient", package: "mocra"),
+                .product(name: "MocraMessagingFoundation", package: "mocra"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
             ])

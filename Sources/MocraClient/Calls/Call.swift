@@ -21,7 +21,8 @@ struct Call: ~Copyable {
     private var busyDeadline: LoopInstant?
     /// Whether the last attempt got no response in time. The pool's connections may lead to the same server.
     private var wasUnanswered = false
-    /// False once a redirect has left the origin, so that a middleware's credentials stay there.
+    /// Once a redirect has left the origin, only limiters run, so that a middleware's credentials stay there.
+    private var hasLeftOrigin: Bool = false
     private(set) var usesMiddleware: Bool
     private(set) var hasBody: Bool
     private(set) var history = History()
@@ -98,7 +99,8 @@ struct Call: ~Copyable {
         attempt.expectsContinue = request.expectsContinue && hasBody
         return MiddlewareChain(
             attempt, body: request.body, upload: hasBody ? upload : nil, client: client, streams: streams,
-            deadline: client.defaults.hasWindow ? nil : deadline)
+            deadline: client.defaults.hasWindow ? nil : deadline,
+            middleware: hasLeftOrigin ? client.defaults.limiters : client.defaults.middleware)
     }
 
     /// Stores a response's cookies. Returns false if `continues` must decide whether it is the final one.
@@ -230,7 +232,8 @@ struct Call: ~Copyable {
                 "the redirect to \(target.shown) needs the body again, which can be read only once")
         }
         if leavesOrigin {
-            usesMiddleware = false
+            hasLeftOrigin = true
+            usesMiddleware = !client.defaults.limiters.isEmpty
             request.headers.removeAll { field in
                 Redirects.isBoundToOrigin(field.name) || policy.privateHeaders.contains(where: field.isNamed)
             }

@@ -8,6 +8,8 @@ final class CallDefaults: Sendable {
     let hasWindow: Bool
     let firstByteMs: Int?
     let middleware: [any FetchMiddleware]
+    /// The middleware that also runs after a redirect has left the call's origin.
+    let limiters: [any FetchMiddleware]
 
     init(_ configuration: FetchClient.Configuration) {
         timeoutMs = configuration.timeout.roundedUpMs
@@ -17,6 +19,7 @@ final class CallDefaults: Sendable {
         unixSocket = configuration.unixSocket
         firstByteMs = configuration.firstByteTimeout?.roundedUpMs
         middleware = configuration.middleware
+        limiters = middleware.filter { $0 is OriginLimiter }
         hasWindow = configuration.network.window != nil
     }
 }

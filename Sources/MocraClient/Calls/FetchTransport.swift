@@ -2,14 +2,12 @@ internal import Synchronization
 
 /// Sends single requests for a client. The mock and the observer replace or wrap it, so that redirects,
 /// retries and limits work the same with them.
-package protocol FetchTransport: Sendable {
+///
+/// It is also the clock of deadlines, retries and limiters.
+package protocol FetchTransport: GateClock {
     func load(_ request: FetchRequest) async throws(FetchError) -> (FetchedResponse, TransferEnding)
     func open(_ request: FetchRequest) async throws(FetchError) -> OpenedResponse
     func shutdown() async
-
-    /// The clock of deadlines and retries.
-    var now: LoopInstant { get }
-    func wait(ms: Int) async throws
 }
 
 extension FetchTransport {

@@ -1,7 +1,7 @@
 /// Runs around each attempt of a call, for example to sign it or to refresh a token.
 ///
 /// It can change an attempt's headers, but not where it goes. It no longer runs once a redirect has left the
-/// call's origin.
+/// call's origin, unless it is an ``OriginLimiter``.
 public protocol FetchMiddleware: Sendable {
     /// Sends the attempt, once or several times in turn, and returns one of the replies.
     /// - Errors: the last error of `send()` is handled as usual. Any other ends the call with the code

@@ -13,15 +13,16 @@ final class MiddlewareChain: Sendable {
     let request: FetchRequest
     let body: FetchClient.Body
     private let upload: RecordedUpload?
-    private let client: FetchClient
+    let client: FetchClient
     private let streams: Bool
     /// Nil if each send gets the request's whole timeout.
-    private let deadline: LoopInstant?
+    let deadline: LoopInstant?
+    private let middleware: [any FetchMiddleware]
     private let state = Mutex(State())
 
     init(
         _ request: FetchRequest, body: FetchClient.Body, upload: RecordedUpload?, client: FetchClient,
-        streams: Bool, deadline: LoopInstant?
+        streams: Bool, deadline: LoopInstant?, middleware: [any FetchMiddleware]
     ) {
         self.request = request
         self.body = body
@@ -29,6 +30,7 @@ final class MiddlewareChain: Sendable {
         self.client = client
         self.streams = streams
         self.deadline = deadline
+        self.middleware = middleware
     }
 
     func load() async throws(FetchError) -> (FetchedResponse, TransferEnding) {
@@ -44,10 +46,15 @@ final class MiddlewareChain: Sendable {
     }
 
     func pass(_ attempt: FetchClient.Attempt) async throws -> FetchClient.Reply {
-        let middleware = client.defaults.middleware
         guard attempt.position < middleware.count else { return try await send(attempt.headers) }
         let next = FetchClient.Attempt(headers: attempt.headers, chain: self, position: attempt.position + 1)
         return try await middleware[attempt.position].intercept(next)
+    }
+
+    /// Marks an error as this attempt's own, so that the call handles it as it does the transport's.
+    func failing(with error: FetchError) -> FetchError {
+        state.withLock { $0.failure = error }
+        return error
     }
 
     private static var foreignReply: FetchError { .invalid("a middleware returned another attempt's reply") }
@@ -70,17 +77,21 @@ final class MiddlewareChain: Sendable {
         var request = request
         request.headers = headers
         do throws(FetchError) {
-            try await body.open(into: &request, upload: upload)
+            if !body.isEmpty { try await body.open(into: &request, upload: upload) }
             if let deadline { request.timeoutMs = client.transport.now.milliseconds(to: deadline) }
             if streams {
                 let opened = try await client.transport.open(request)
                 return FetchClient.Reply(fetched: opened.head, rest: .streamed(opened), chain: self)
             }
-            let (fetched, ending) = try await client.transport.load(request)
+            let (fetched, ending) =
+                if let fetcher = client.fetcher {
+                    try await fetcher.transfer(request)
+                } else {
+                    try await client.transport.load(request)
+                }
             return FetchClient.Reply(fetched: fetched, rest: .whole(ending), chain: self)
         } catch {
-            state.withLock { $0.failure = error }
-            throw error
+            throw failing(with: error)
         }
     }
 

@@ -27,6 +27,15 @@ final class WaitingLine<Value: Sendable>: @unchecked Sendable {
         if unsafe waiter.continuation != nil { woken.append(waiter) }
     }
 
+    /// Visits the waiters in order. `body` may end the one that it is given.
+    func visit(_ body: (Waiter) -> Void) {
+        var next = waiters.head
+        while let waiter = next {
+            next = waiter.next
+            body(waiter)
+        }
+    }
+
     /// Suspends until the waiter is served. Throws if its task is cancelled first.
     func suspend(_ waiter: Waiter, locked: @Sendable (() -> Void) -> Void) async throws(CancellationError) {
         await withTaskCancellationHandler {

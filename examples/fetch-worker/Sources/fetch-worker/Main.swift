@@ -1,5 +1,6 @@
 import Foundation
 import MocraClient
+import MocraMessagingFoundation
 import NIOCore
 import NIOPosix
 
@@ -12,9 +13,9 @@ struct Job: Codable {
 struct FetchWorker {
     typealias Connection = NIOAsyncChannel<ByteBuffer, ByteBuffer>
 
+    static let workerCount: Int = 64
+
     let client: FetchClient
-    let rate: RateLimiter
-    let concurrency = ConcurrencyLimiter(.init(limitMax: 64))
     let queue = BoundedQueue<Job>(capacity: 256)
 
     static func main() async {
@@ -26,9 +27,12 @@ struct FetchWorker {
         }
         var configuration = FetchClient.Configuration.untrustedURLs
         if CommandLine.arguments.contains("--allow-private") { configuration.network.addressPolicy = .any }
+        configuration.middleware = [OriginLimiter(perSecond: rate, concurrency: .init(limitMax: workerCount))]
+        // The deadline includes the wait for a turn, and all workers may be waiting for one origin.
+        configuration.timeout += .seconds(min(Double(workerCount) / rate, 3_600))
+        configuration.firstByteTimeout = .seconds(30)
         do {
-            try await Self(client: FetchClient(configuration), rate: RateLimiter(perSecond: rate)).run(
-                Int(port))
+            try await Self(client: FetchClient(configuration)).run(Int(port))
         } catch {
             log("\(error)")
             exit(1)
@@ -47,7 +51,7 @@ struct FetchWorker {
         termination.activate()
         defer { termination.cancel() }
         await withDiscardingTaskGroup { group in
-            for _ in 0..<64 { group.addTask { await work() } }
+            for _ in 0..<Self.workerCount { group.addTask { await work() } }
         }
         await client.shutdown()
         if let failure = queue.failure { throw failure }
@@ -73,10 +77,12 @@ struct FetchWorker {
     func read(_ connection: Connection) async {
         do {
             try await connection.executeThenClose { inbound, outbound in
-                let chunks = inbound.map(\.readableBytesView)
-                for try await job in chunks.messagePackValues(of: Job.self, messageBytesMax: 8_192) {
+                let encoder = MessagePackEncoder(.interoperable)
+                let jobs = inbound.map(\.readableBytesView).messagePackValues(
+                    of: Job.self, decoder: MessagePackDecoder(.interoperable), messageBytesMax: 8_192)
+                for try await job in jobs {
                     try await queue.send(job)
-                    try await outbound.write(ByteBuffer(bytes: MessagePackEncoder().encode(job.id)))
+                    try await outbound.write(ByteBuffer(bytes: encoder.encode(job.id)))
                 }
             }
         } catch {
@@ -87,17 +93,9 @@ struct FetchWorker {
     func work() async {
         for await job in queue {
             let result: String
-            do { result = "\(try await fetch(job))" } catch { result = "failed: \(error)" }
+            do { result = "\(try await client.get(job.url).status)" } catch { result = "failed: \(error)" }
             FileHandle.standardOutput.write(Data("\(job.id) \(result)\n".utf8))
         }
-    }
-
-    func fetch(_ job: Job) async throws -> Int {
-        try await rate.wait()
-        let permit = try await concurrency.acquire()
-        let response = try await client.get(job.url)
-        permit.finish(overloaded: [429, 503].contains(response.status))
-        return response.status
     }
 }
 

@@ -16,6 +16,11 @@ if workload.client == "Fetcher" {
     }
     await fetcher.shutdown()
 } else {
+    if workload.client == "OriginLimiter" {
+        // Limits that are never reached.
+        let concurrency = ConcurrencyLimitMachine.Configuration(limitMin: workload.tasks)
+        configuration.middleware = [OriginLimiter(perSecond: 1e9, burst: 1_000, concurrency: concurrency)]
+    }
     let client = try FetchClient(configuration)
     try await workload.measure { [workload] in
         let response = try await client.get(workload.url)
