@@ -64,6 +64,8 @@ README_ROWS = {
     "Decode it to": ("codec", "decode, owned", "ns"),
     "Encode your own": ("codec", "nested encode, Codable", "ns"),
     "Decode that struct": ("codec", "nested decode, Codable", "ns"),
+    "Encode it with": ("codec", "nested encode, macro", "ns"),
+    "Decode it with": ("codec", "nested decode, macro", "ns"),
     "[Crawl with 100 million": ("aged", "100M URLs", "cpu_us_per_page"),
 }
 

@@ -11,8 +11,9 @@ struct CodecCommand: Benchmark {
             allocations per operation for each encoder and decoder, as the median and range of the rounds. \
             --against msgpack-c alternates with that library on the same bytes.
 
-            It also times three Codable types, with fewer iterations: a flat struct, a nested one and 768 \
-            floats. --against msgspec compares those with Python's msgspec.
+            It also times three types through Codable and through the @MessagePack macro, with fewer \
+            iterations: a flat struct, a nested one and 768 floats. --against msgspec compares those with \
+            Python's msgspec.
 
             Examples:
               mocra-bench codec

@@ -1,4 +1,5 @@
-// The types that perf/peers/msgspec_codec.py also declares.
+// The types that perf/peers/msgspec_codec.py also declares. After a change, run
+// scripts/generate-macro-samples.
 internal import MocraFastPath
 
 enum CodableSamples {
@@ -53,43 +54,3 @@ enum CodableSamples {
         }, scores: (0..<16).map { $0 * 37 })
     static let floats = Floats(id: 1, values: (0..<768).map { Float($0) / 777 })
 }
-
-#if Macros
-enum MacroSamples {
-    @MessagePack struct Flat {
-        var id: Int
-        var sensor: String
-        var value: Double
-        var isValid: Bool
-        var time: Int64
-        var unit: String?
-    }
-
-    @MessagePack struct Customer {
-        var name: String
-        var email: String
-        var country: String
-    }
-
-    @MessagePack struct Line {
-        var sku: String
-        var title: String
-        var quantity: Int
-        var price: Double
-    }
-
-    @MessagePack struct Nested {
-        var id: Int
-        var customer: Customer
-        var note: String
-        var tags: [String]
-        var lines: [Line]
-        var scores: [Int]
-    }
-
-    @MessagePack struct Floats {
-        var id: Int
-        var values: [Float]
-    }
-}
-#endif

@@ -1,7 +1,7 @@
 internal import MocraEngine
 internal import MocraFastPath
 
-/// Times a service's own types, through Codable and, in a build with the trait `Macros`, through the macro.
+/// Times a service's own types, through Codable and through the code that `@MessagePack` generates.
 struct CodecTypesBench {
     let turns: Int
     /// The command that runs msgspec_codec.py, if it is wanted.
@@ -19,11 +19,9 @@ struct CodecTypesBench {
         let flat = try measure("flat", CodableSamples.flat, turns: turns / 10)
         let nested = try measure("nested", CodableSamples.nested, turns: turns / 50)
         let floats = try measure("floats", CodableSamples.floats, turns: turns / 50)
-        #if Macros
         try time(flat, as: MacroSamples.Flat.self, "macro")
         try time(nested, as: MacroSamples.Nested.self, "macro")
         try time(floats, as: MacroSamples.Floats.self, "macro")
-        #endif
         for sample in [flat, nested, floats] { try timePeer(sample) }
     }
 

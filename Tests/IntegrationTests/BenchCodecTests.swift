@@ -51,7 +51,9 @@ struct BenchCodecTests {
             #expect((row.ratio != nil) == ["encode", "view", "owned"].contains(row.row), "\(row)")
         }
         #expect(try #require(found.msgpackCDecodeNs) > 0)
-        for route in ["Codable", "msgspec"] { #expect(found.types.count { $0.row.hasSuffix(route) } == 6) }
+        for route in ["Codable", "macro", "msgspec"] {
+            #expect(found.types.count { $0.row.hasSuffix(route) } == 6)
+        }
     }
 
     @Test("The codec benchmark's text output lists the operations and rounds")
