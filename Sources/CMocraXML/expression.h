@@ -6,6 +6,10 @@
 #ifndef MOCRA_EXPRESSION_H
 #define MOCRA_EXPRESSION_H
 
+#if !__has_include(<libxml/xpath.h>)
+#error "this product needs libxml2-dev, and mocra's package trait Full"
+#endif
+
 #include <libxml/xpath.h>
 #include <libxml/xpathInternals.h>
 #include <stdbool.h>

@@ -1,4 +1,8 @@
 // See mocra_xml.h.
+#if !__has_include(<libxml/xpath.h>)
+#error "this product needs libxml2-dev, and mocra's package trait Full"
+#endif
+
 #include <libxml/parser.h>
 #include <libxml/tree.h>
 #include <libxml/valid.h>
