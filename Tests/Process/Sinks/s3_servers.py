@@ -226,10 +226,16 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.close_connection = True
             return
         status, headers, body = reply
+        spaces = 4 * gateway.completion_seconds if self.command == "POST" and "uploadId" in self.path else 0
+        if spaces:
+            headers["content-length"] = str(spaces + len(body))
         self.send_response_only(status)
         for name, value in ({"content-length": str(len(body))} | headers).items():
             self.send_header(name, value)
         self.end_headers()
+        for _ in range(spaces):
+            self.wfile.write(b" ")
+            time.sleep(0.25)
         self.wfile.write(body)
 
     def read_slowly(self, length: int, rate: int) -> bytes:
@@ -266,6 +272,8 @@ class Gateway:
         self.stalls: list[threading.Event] = []
         # Bytes per second at which a request's body is read. 0 means no limit.
         self.upload_rate = 0
+        # How long the response that completes a multipart upload sends white space.
+        self.completion_seconds = 0
         self.server: Any = None
         lab.callback(self.kill)
         self.start()

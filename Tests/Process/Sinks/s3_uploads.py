@@ -94,6 +94,53 @@ def test_a_refused_or_lost_multipart_upload_is_sent_whole(
     assert has_all(gateway.store, bucket, bodies) and not open_uploads(gateway.store, bucket)
 
 
+@pytest.mark.parametrize(
+    "request_part, reply, count",
+    [
+        ("POST uploadId", (200, {}, b'<?xml version="1.0"?>\n  '), 1),
+        ("PUT partNumber", (404, {}, b"no route"), 6),
+        pytest.param("POST uploadId", error(400, "InvalidPartOrder"), 2, marks=pytest.mark.variants),
+        pytest.param("POST uploadId", error(404, "NoSuchKey"), 1000, marks=pytest.mark.variants),
+    ],
+)
+def test_an_unknown_error_is_temporary_once_the_bucket_has_accepted_a_write(
+    lab: Lab, request_part: str, reply: Reply, count: int
+) -> None:
+    gateway, (site, bodies) = Gateway(lab), large_files(lab, 1, 9_000_000)
+    bucket, replies, (method, word) = gateway.store.bucket(), [reply] * count, request_part.split()
+    gateway.fault = lambda call: (
+        replies.pop() if replies and call.method == method and word in call.target else gateway.forward(call)
+    )
+    crawl(lab, gateway, site, "-o", f"s3://{bucket}/a.warc?retry_max_ms=50").wait()
+    assert len(replies) < count and has_all(gateway.store, bucket, bodies)
+
+
+@pytest.mark.variants
+def test_an_unknown_error_ends_a_run_before_its_first_write_and_never_delays_an_optional_one(
+    lab: Lab,
+) -> None:
+    gateway, seed = Gateway(lab), lab.origin().url(1, pages=30)
+    bucket = gateway.store.bucket()
+    gateway.fault = lambda _: (404, {}, b"no route")
+    crawl(lab, gateway, seed, "-o", f"s3://{bucket}/", "--state", "wrong").wait(1, "status 404")
+    gateway.fault = lambda call: (
+        error(409, "Immutable")
+        if call.method == "DELETE" or "partial" in call.target
+        else gateway.forward(call)
+    )
+    crawl(lab, gateway, seed, "-o", f"s3://{bucket}/", "--max-pages", "10", "--state", "right").wait(4)
+    assert gateway.store.keys(bucket) and not gateway.store.keys(bucket, partial=True)
+
+
+@pytest.mark.variants
+def test_a_completion_may_outlast_the_timeout_while_it_sends_white_space(lab: Lab) -> None:
+    gateway, (site, bodies) = Gateway(lab), large_files(lab, 1, 9_000_000)
+    bucket, gateway.completion_seconds = gateway.store.bucket(), 8
+    crawl(lab, gateway, site, "-o", f"s3://{bucket}/a.warc?timeout_ms=5000").wait()
+    assert sum(call.method == "POST" and "uploadId" in call.target for call in gateway.log) == 1
+    assert has_all(gateway.store, bucket, bodies)
+
+
 def paused_crawls(lab: Lab, gateway: Gateway, *flags: str) -> dict[str, Mocra]:
     """By bucket, crawls that wait for space in their spool, for their last upload, and for a saved file."""
     gateway.fault = lambda call: error(503, "SlowDown") if call.method == "PUT" else gateway.forward(call)

@@ -10,6 +10,10 @@ struct AWSError: Error, Sendable {
     var awaitsCredentials: Bool = false
     /// Whether the request was given up because its run was interrupted.
     var isAbandoned: Bool = false
+    /// Whether nothing is known about the cause, so that a bucket which has accepted writes may recover.
+    var isUnknown: Bool = false
+    /// Whether the client was closed.
+    var isClosed: Bool = false
     /// The service's error code, such as `NoSuchBucket`. Empty without one.
     var code = ""
     /// 0 without a response.
@@ -25,6 +29,20 @@ struct AWSError: Error, Sendable {
         "LimitExceededException", "ProvisionedThroughputExceededException", "TransactionInProgressException",
         "EC2ThrottledException", "ServiceUnavailable", "KMS.ThrottlingException",
     ]
+
+    /// The codes that blame the credentials, the bucket or the request itself, which no wait changes.
+    private static let permanentCodes: Set<String> = [
+        "AccessDenied", "AccountProblem", "AllAccessDisabled", "AuthorizationHeaderMalformed",
+        "EntityTooLarge", "EntityTooSmall", "InvalidArgument", "InvalidPart", "InvalidRequest",
+        "KeyTooLongError", "MetadataTooLarge", "NoSuchBucket", "NoSuchUpload", "PermanentRedirect",
+        "RequestTimeTooSkewed", "XMinioInvalidObjectName", "XMinioObjectExistsAsDirectory",
+    ]
+
+    static var closed: AWSError {
+        var error = AWSError("the client is closed")
+        error.isClosed = true
+        return error
+    }
 
     init(_ message: String) { self.message = message }
 
@@ -45,6 +63,7 @@ struct AWSError: Error, Sendable {
         isTransient =
             status >= 500 && status != 501 || [307, 408, 429].contains(status)
             || Self.transientCodes.contains(code)
+        isUnknown = !isTransient && ![412, 501].contains(status) && !Self.permanentCodes.contains(code)
     }
 
     /// The same error, with `context` at the start of its message.

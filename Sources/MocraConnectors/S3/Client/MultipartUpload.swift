@@ -9,12 +9,10 @@ struct MultipartUpload: Codable, Equatable, Sendable {
     let id: String
 
     init(_ key: String, headers: [HeaderField], _ client: S3Client) async throws(AWSError) {
-        let response = try await client.send(S3Request("POST", key, query: ["uploads": ""], headers: headers))
-        guard let id = XMLText(response.body).text("UploadId") else {
-            throw AWSError("the endpoint did not respond like an S3 server")
-        }
+        var request = S3Request("POST", key, query: ["uploads": ""], headers: headers)
+        request.result = "UploadId"
         self.key = key
-        self.id = id
+        id = XMLText(try await client.send(request).body).text("UploadId") ?? ""
     }
 
     var abortRequest: S3Request { S3Request("DELETE", key, query: ["uploadId": id]) }
@@ -49,9 +47,10 @@ struct MultipartUpload: Codable, Equatable, Sendable {
             "POST", key, query: ["uploadId": id],
             headers: condition + [HeaderField("content-type", "application/xml")])
         request.body = Array("<CompleteMultipartUpload>\(parts.joined())</CompleteMultipartUpload>".utf8)
-        guard XMLText(try await client.send(request).body).text("ETag") != nil else {
-            throw AWSError("the server did not confirm the multipart upload")
-        }
+        request.result = "ETag"
+        // An earlier attempt may have succeeded, after which no retry can.
+        request.unknownFailuresMax = 3
+        _ = try await client.send(request)
     }
 
     func tryToAbort(_ client: S3Client) async {

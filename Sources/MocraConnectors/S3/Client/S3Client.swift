@@ -8,6 +8,8 @@ final class S3Client: Sendable {
         var region: String
         var health: StoreHealth = StoreHealth()
         var hasReportedTrouble: Bool = false
+        /// Whether the bucket has accepted a write, so that the settings are known to be right.
+        var hasWritten: Bool = false
     }
 
     private final class SharedInstant: Sendable {
@@ -23,6 +25,8 @@ final class S3Client: Sendable {
     private static let dayMs = 86_400_000
     /// How long credentials that have worked may be refused before that is final.
     private static let rotationMs: Int = 60_000
+    /// How soon a request that waits for its retry notices that the client is closed.
+    private static let closeCheckMs: Int = 100
 
     /// The run for which the current task saves a file. Its requests are retried until it is cancelled.
     @TaskLocal static var patience: UploadPatience?
@@ -90,6 +94,7 @@ final class S3Client: Sendable {
     /// Counts local work for an upload as its progress.
     func noteProgress() { state.withLock { $0.health.progressed(after: 0, at: .now()) } }
 
+    /// Fails all requests, including those that are being retried.
     func close() async {
         if !isClosed.exchange(true, ordering: .relaxed) { await fetcher.shutdown() }
     }
@@ -105,16 +110,28 @@ final class S3Client: Sendable {
         let response =
             if request.isStreamed {
                 try await upload(request, signed: signed, after: failures).get()
+            } else if request.result != nil {
+                try await awaitResult(of: signed, after: failures)
             } else {
                 try await fetch(signed).get()
             }
-        state.withLock { $0.health.isReached = true }
-        // CompleteMultipartUpload can report an error after its status line.
-        let isLateError = request.method == "POST" && XMLText(response.body).text("Code") != nil
-        if request.expected.contains(response.status) || 200..<300 ~= response.status && !isLateError {
-            return response
+        // CompleteMultipartUpload can report an error after its status line, or end without a result.
+        let isSuccess =
+            200..<300 ~= response.status
+            && request.result.map { XMLText(response.body).text($0) != nil } ?? true
+        let hasWritten = state.withLock { state in
+            state.health.isReached = true
+            if isSuccess, request.method == "PUT" || request.method == "POST" { state.hasWritten = true }
+            return state.hasWritten
         }
-        throw error(from: response, signer)
+        if isSuccess || request.expected.contains(response.status) { return response }
+        var error = error(from: response, signer)
+        if 200..<300 ~= response.status, error.code.isEmpty {
+            error.message =
+                hasWritten ? "the response has no result" : "the endpoint did not respond like an S3 server"
+        }
+        if error.isUnknown, hasWritten, failures < request.unknownFailuresMax { error.isTransient = true }
+        throw error
     }
 
     /// Writes an object to a file. A retry starts again at the beginning.
@@ -196,6 +213,26 @@ final class S3Client: Sendable {
         }
     }
 
+    /// Reads a response for as long as its bytes arrive. S3 sends white space until it has a result.
+    private func awaitResult(of request: FetchRequest, after failures: Int) async throws(AWSError)
+        -> FetchedResponse
+    {
+        var request = request
+        request.timeoutMs = Self.dayMs
+        do throws(FetchError) {
+            var stream = try await fetcher.stream(request)
+            var response = FetchedResponse(url: request.url, status: stream.status, headers: stream.headers)
+            while response.body.count < 1 << 20, let piece = try await stream.next() {
+                response.body += piece.copy()
+                guard response.status == 200 else { continue }
+                state.withLock { $0.health.progressed(after: failures, at: .now()) }
+            }
+            return response
+        } catch {
+            throw AWSError(error)
+        }
+    }
+
     /// Streams a body for as long as the server keeps reading. The fetcher has no timeout for that.
     private func upload(_ source: S3Request, signed request: FetchRequest, after failures: Int) async
         -> Result<FetchedResponse, AWSError>
@@ -261,6 +298,7 @@ final class S3Client: Sendable {
             AWSEnvironment.isRegion(region)
         {
             error.message += "; the bucket is in \(region), not \(signer.region): set the region"
+            error.isUnknown = false
             if !isRegionSet {
                 state.withLock { $0.region = region }
                 error.isTransient = true
@@ -271,6 +309,7 @@ final class S3Client: Sendable {
             // succeed.
             error.isTransient = credentials.invalidate() && state.withLock { $0.health.hasSucceeded }
             error.awaitsCredentials = true
+            error.isUnknown = false
         } else if error.code == "NoSuchBucket" {
             error.message += "; create the bucket, or check its name and the endpoint"
         } else if error.code == "RequestTimeTooSkewed" {
@@ -293,11 +332,13 @@ final class S3Client: Sendable {
             if isSuccess { reportTrouble() }
         }
         while true {
+            guard !isClosed.load(ordering: .relaxed) else { throw .closed }
             do throws(AWSError) {
                 let value = try await attempt(failures)
                 isSuccess = true
                 return value
             } catch {
+                guard !isClosed.load(ordering: .relaxed) else { throw .closed }
                 guard error.isTransient, !Task.isCancelled else { throw error }
                 let now = LoopInstant.now()
                 failures += 1
@@ -310,9 +351,18 @@ final class S3Client: Sendable {
                 if let refusedAt, refusedAt.milliseconds(to: now) >= Self.rotationMs { throw error }
                 reportTrouble()
                 let waitMs = backoff.waitMs(retry: failures - 2, random: .random(in: 0...UInt64.max))
-                guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { throw error }
+                guard await pause(until: now.advanced(byMs: waitMs)) else { throw error }
             }
         }
+    }
+
+    /// Ends early if the client is closed. Returns false if the task is cancelled.
+    private func pause(until end: LoopInstant) async -> Bool {
+        while !isClosed.load(ordering: .relaxed), case let now = LoopInstant.now(), now < end {
+            let waitMs = max(1, min(now.milliseconds(to: end), Self.closeCheckMs))
+            guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { return false }
+        }
+        return true
     }
 
     /// Reports when the first request starts failing, and when the last has recovered. The lock keeps the

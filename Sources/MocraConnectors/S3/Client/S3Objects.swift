@@ -24,9 +24,11 @@ struct S3Objects: Sendable {
         try await MultipartUpload(key, headers: [], client).tryToAbort(client)
     }
 
-    func put(_ key: String, _ bytes: [UInt8], type: String) async throws(AWSError) {
+    /// - Parameter isOptional: Whether an unknown error goes to the caller, who can do without the object.
+    func put(_ key: String, _ bytes: [UInt8], type: String, isOptional: Bool = false) async throws(AWSError) {
         var request = S3Request("PUT", key, headers: [HeaderField("content-type", type)])
         request.body = bytes
+        if isOptional { request.unknownFailuresMax = 0 }
         _ = try await client.send(request)
     }
 
@@ -78,7 +80,7 @@ struct S3Objects: Sendable {
             } catch {
                 await upload.tryToAbort(client)
                 if error.status == 412 { return false }
-                guard error.code == "NoSuchUpload", restarts < 2 else { throw error }
+                guard error.code == "NoSuchUpload" || error.isUnknown, restarts < 2 else { throw error }
                 // Either the response to the completion was lost, or the server has dropped the upload.
                 if try await head(key)?.sha256 == content.hash.description { return true }
                 restarts += 1

@@ -16,15 +16,21 @@ struct S3Request: Sendable {
     var file: FileSlice?
     /// Error statuses that the caller handles.
     var expected: Set<Int> = []
+    /// An XML element that a successful response has.
+    var result: String?
+    /// After this many failures, an unknown error goes to the caller, which has another way to continue.
+    var unknownFailuresMax: Int
 
     init(_ method: String, _ key: String, query: [String: String] = [:], headers: [HeaderField] = []) {
         (self.method, self.key, self.query, self.headers) = (method, key, query, headers)
+        // Deleting is never essential, and stores refuse it in many ways.
+        unknownFailuresMax = method == "DELETE" ? 0 : .max
     }
 
     var length: Int { file?.range.count ?? body.count }
 
     /// Whether the body is sent in pieces, so that its progress is known.
-    var isStreamed: Bool { file != nil || body.count > Self.pieceBytes }
+    var isStreamed: Bool { method == "PUT" && (file != nil || body.count > Self.pieceBytes) }
 
     /// A request body that streams the file or the bytes, and calls `onPiece` as it does.
     func content(onPiece: @escaping @Sendable () -> Void) -> FetchContent {

@@ -103,7 +103,8 @@ final class PartTransfer: Sendable {
     /// Drops an upload that the store has lost or does not allow, and throws any other error.
     private func recover(from error: AWSError, of upload: MultipartUpload) async throws {
         let isRefused = error.code == "AccessDenied" || error.status == 501
-        guard isRefused || ["NoSuchUpload", "InvalidPart"].contains(error.code) else { throw error }
+        let isLost = error.isUnknown || ["NoSuchUpload", "InvalidPart"].contains(error.code)
+        guard isRefused || isLost else { throw error }
         if isRefused, !refusesChunks.exchange(true, ordering: .relaxed) {
             onWarning("multipart uploads are refused (\(error.message)), so parts use one connection")
         }

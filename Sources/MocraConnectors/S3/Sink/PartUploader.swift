@@ -200,7 +200,7 @@ final class PartUploader: Sendable {
         do throws(AWSError) {
             return try await S3Objects(client: client).head(names.key(ofID: id)) != nil
         } catch {
-            throw refusal(error.message)
+            throw error.isClosed ? .closed(path: name) : refusal(error.message)
         }
     }
 
@@ -404,7 +404,8 @@ final class PartUploader: Sendable {
         var manifest = Manifest(own, names, destination, missingNodes: [])
         manifest.complete = false
         do throws(AWSError) {
-            try await objects.put(names.partialManifestKey, manifest.jsonLine, type: "application/json")
+            try await objects.put(
+                names.partialManifestKey, manifest.jsonLine, type: "application/json", isOptional: true)
         } catch {
             // A bucket that lets no object be replaced still gets all parts, and the final manifest.
             try Task.checkCancellation()

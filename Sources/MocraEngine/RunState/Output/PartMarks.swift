@@ -34,6 +34,9 @@ final class PartMarks: Sendable {
         for (part, sequence) in marks.withLock({ $0[name] ?? [:] }).sorted(by: { $0.value > $1.value }) {
             do throws(SinkError) {
                 if try await sink.isUploaded(part) { return (sequence, isCertain) }
+            } catch .closed {
+                // A closed sink takes no items, so the engine ends, and the next one asks a new sink.
+                break
             } catch {
                 // A cancelled engine delivers nothing.
                 isCertain = isCertain && Task.isCancelled
