@@ -9,7 +9,7 @@ extension EngineConfiguration {
         return ResourcePlan(.current, overrides)
     }
 
-    /// Set if the configured sizes cannot fit the process's memory.
+    /// Set if the plan cannot fit the process's memory or its limit of threads.
     var resourceWarning: String? {
         let overrides = resourceOverrides
         let settings: [(key: String, value: Int?)] = [
@@ -20,9 +20,14 @@ extension EngineConfiguration {
         ]
         let keys = settings.filter { $0.value != nil }.map(\.key).joined(separator: ", ")
         let plan = resources
-        guard !keys.isEmpty, plan.totalBytes > plan.resources.memoryBytes else { return nil }
-        return "the memory budgets add up to \(plan.totalBytes >> 20) MiB, but the process may use only"
-            + " \(plan.resources.memoryBytes >> 20) MiB: lower or remove \(keys) (see mocra config plan)"
+        if plan.totalBytes > plan.resources.memoryBytes {
+            let remedy = keys.isEmpty ? "raise its memory limit" : "lower or remove \(keys)"
+            return "the memory budgets add up to \(plan.totalBytes >> 20) MiB, but the process may use only"
+                + " \(plan.resources.memoryBytes >> 20) MiB: \(remedy) (see mocra config plan)"
+        }
+        guard plan.threads > plan.resources.threads else { return nil }
+        return "the process may need \(plan.threads) threads, but may have only \(plan.resources.threads):"
+            + " raise the limit (ulimit -u, or the container's pids.max)"
     }
 
     private var resourceOverrides: ResourcePlan.Overrides {
@@ -32,7 +37,10 @@ extension EngineConfiguration {
         overrides.connectionsPerLoop = download.poolSize
         overrides.queueBytes = frontier.explicitMemoryBudgetMb.map { $0 << 20 }
         overrides.blockCacheBytes = store.explicitBlockCacheMb.map { $0 << 20 }
-        if raft.isEnabled, raft.shards > 0 { overrides.stores = 2 }
+        if raft.isEnabled, raft.shards > 0 {
+            overrides.stores = 2
+            overrides.shards = raft.shards
+        }
         return overrides
     }
 }

@@ -37,13 +37,16 @@ package final class GroupCommitter: Sendable {
     var path: String { rounds.store.path }
 
     /// Starts the thread. `onFailure` is called once, at the first write that fails.
+    ///
+    /// - Parameter keptBytesMax: The most memory that the thread keeps between batches.
     package init(
-        _ store: any Store, batchBytesMax: Int = 4 << 20, gatherUs: UInt32 = 10_000,
+        _ store: any Store, batchBytesMax: Int = 4 << 20, keptBytesMax: Int = .max, gatherUs: UInt32 = 10_000,
         onFailure: @escaping @Sendable (StoreError) -> Void = { _ in }
     ) {
         precondition(batchBytesMax > 0)
         self.gatherUs = gatherUs
         rounds = CommitRounds(store, batchBytesMax: batchBytesMax, onFailure: onFailure)
+        rounds.keptBytesMax = keptBytesMax
     }
 
     deinit { thread.stop() }
@@ -168,6 +171,7 @@ private final class CommitRounds: @unchecked Sendable {
 
     let store: any Store
     var lookout = MailboxSpin()
+    var keptBytesMax: Int = .max
     var jobs: [GroupCommitter.Job] = []
     private let batchBytesMax: Int
     private let onFailure: @Sendable (StoreError) -> Void
@@ -286,7 +290,7 @@ private final class CommitRounds: @unchecked Sendable {
             statistics.largestBatchSubmissions = max(
                 statistics.largestBatchSubmissions, outcomes.count { $0.error == nil })
         }
-        batch.removeAll()
+        batch.removeAll(keptBytesMax: keptBytesMax)
         first?.client.diskGuard?.look(at: end)
     }
 

@@ -92,8 +92,9 @@ package struct StoreBatch: Sendable {
         count = mark.count
     }
 
-    package mutating func removeAll() {
-        bytes.removeAll(keepingCapacity: true)
+    /// - Parameter keptBytesMax: A larger buffer is freed.
+    package mutating func removeAll(keptBytesMax: Int = .max) {
+        bytes.removeAll(keepingCapacity: bytes.capacity <= keptBytesMax)
         count = 0
         generation &+= 1
     }

@@ -53,8 +53,8 @@ import Glibc
                 start.owner.run(number: start.number)
                 return nil
             }, context)
-        precondition(
-            result == 0, "a thread could not be started: the limit of threads is reached (ulimit -u)")
+        // Unlike a precondition, this prints its message in a release build too.
+        if result != 0 { fatalError("cannot start a thread: raise the limit (ulimit -u, or pids.max)") }
         pthread_detach(thread)
     }
 

@@ -62,7 +62,8 @@ struct ConfigurationCommand: AsyncParsableCommand {
                 ? try await NodeValidation.check(
                     layers, modules: node.enabledModules, isEmbedded: embedded || declaresNone)
                 : layers.configuration.warnings
-            if declaresNone, !embedded {
+            let hasBuiltIn = layers.configuration.jobs.isEnabled || layers.configuration.api.scrape
+            if declaresNone, !embedded, !hasBuiltIn {
                 warnings.append(
                     "no module is declared: mocra run needs one in [[modules]]; if your program has its own,"
                         + " pass --embedded")
@@ -119,7 +120,8 @@ struct ConfigurationCommand: AsyncParsableCommand {
             let usable = plan.resources
             print(
                 "\(HumanText.count(usable.cpus, "CPU")), \(usable.memoryBytes >> 20) MiB of memory,"
-                    + " \(usable.descriptors) descriptors\n")
+                    + " \(usable.descriptors) descriptors"
+                    + (usable.threads == .max ? "\n" : ", \(usable.threads) threads\n"))
             for budget in plan.budgets { printRow(budget.name, budget.count, budget.bytes) }
             printRow("total", nil, plan.totalBytes)
             printRow("margin", nil, usable.memoryBytes - plan.totalBytes)

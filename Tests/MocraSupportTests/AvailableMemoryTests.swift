@@ -20,4 +20,13 @@ struct AvailableMemoryTests {
         files[path + limit] = "1000\n"
         #expect(UsableMemory.availableBytes(read: { files[$0] }) == 150)
     }
+
+    @Test func `the limit of a parent cgroup that is not mounted counts`() {
+        let files = [
+            "/proc/self/cgroup": "9:memory:/ecs/task/container\n",
+            "/sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
+            "/sys/fs/cgroup/memory/memory.stat": "rss 5\nhierarchical_memory_limit 1000\n",
+        ]
+        #expect(UsableMemory.bytes(physical: 5_000) { files[$0] } == 1_000)
+    }
 }

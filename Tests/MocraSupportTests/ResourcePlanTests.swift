@@ -80,6 +80,26 @@ import Testing
         #expect(sizes.map { $0 >> 20 } == [35, 76, 88, 128])
     }
 
+    @Test(arguments: [32, 100, 250, 1_024])
+    func `the threads stay within their limit`(limit: Int) {
+        let resources = ProcessResources(cpus: 64, memoryBytes: 1 << 38, descriptors: 1 << 20, threads: limit)
+        let plan = ResourcePlan(resources)
+        #expect(plan.threads <= limit)
+        #expect(plan.loops == min(64, (limit - 24) / 6))
+    }
+
+    @Test func `the limit of threads is the least of the cgroups and the user`() {
+        var files = [
+            "/proc/self/cgroup": "0::/pod/container\n", "/sys/fs/cgroup/pod/container/pids.max": "max\n",
+            "/proc/self/limits": "Max open files  1024  4096  files\nMax processes  unlimited  unlimited\n",
+        ]
+        #expect(ThreadLimit.count(isRoot: false) { files[$0] } == .max)
+        files["/sys/fs/cgroup/pod/pids.max"] = "300\n"
+        files["/proc/self/limits"] = "Max processes             100                  200        processes\n"
+        #expect(ThreadLimit.count(isRoot: false) { files[$0] } == 100)
+        #expect(ThreadLimit.count(isRoot: true) { files[$0] } == 300)
+    }
+
     @Test func `the allocator is limited only where memory is short`() {
         #expect(plan(cpus: 2, mib: 8_192).allocator == nil)
         #expect(plan(cpus: 64, mib: 1_024).allocator?.arenas == 12)

@@ -48,6 +48,14 @@ groups:
           summary: "{{ $labels.instance }} has active runs but receives no responses"
           runbook: docs/guides/operations.md#mocrastalled
 
+      - alert: MocraSinkDown
+        expr: mocra_sink_up == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot deliver items to {{ $labels.sink }}"
+          runbook: docs/guides/operations.md#mocrasinkdown
+
       # The first clause is 1 (100%) if every fetch since start-up has failed. The ratio cannot detect that,
       # because mocra_fetch_requests_total has no series until a response arrives.
       - alert: MocraFetchErrors

@@ -294,6 +294,10 @@ tests:
         values: 1x58 0x1
       - series: mocra_broker_up{instance="b", broker="kafka"}
         values: 1x49 0x10
+      - series: mocra_sink_up{instance="a", sink="brief"}
+        values: 1x57 0x2
+      - series: mocra_sink_up{instance="a", sink="stuck"}
+        values: 1x49 0x10
       - series: mocra_shards_unavailable{instance="a"}
         values: 0x58 1x1
       - series: mocra_shards_unavailable{instance="b"}
@@ -306,6 +310,13 @@ tests:
             exp_annotations:
               summary: b reports 2 unavailable shards
               runbook: docs/guides/operations.md#mocrashardunavailable
+      - eval_time: 1h
+        alertname: MocraSinkDown
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, sink: stuck }
+            exp_annotations:
+              summary: a cannot deliver items to stuck
+              runbook: docs/guides/operations.md#mocrasinkdown
       - eval_time: 1h
         alertname: MocraBrokerDown
         exp_alerts:

@@ -50,7 +50,8 @@ package final class ShardStore: RunStoreHost {
         self.journal = journal
         self.countURLs = countURLs
         prefixes = Mutex((found, found.values.map(journal.keys.runNumber).max() ?? 0))
-        thread = GroupCommitter(rows, gatherUs: Self.gatherUs)
+        // A node has many shards, and no budget for a large idle buffer in each.
+        thread = GroupCommitter(rows, keptBytesMax: 256 << 10, gatherUs: Self.gatherUs)
         writer = StoreWriter(owning: thread)
     }
 

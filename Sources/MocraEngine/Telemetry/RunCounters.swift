@@ -107,8 +107,13 @@ package struct SinkProgress: Sendable, Equatable {
     package var waits = 0
     /// Commits that made its items durable.
     package var checkpoints = 0
+    /// For how long items have waited while it has accepted none.
+    package var idleMs: Int = 0
 
     package init() {}
+
+    /// Whether it has been idle for longer than any batch or retry explains.
+    package var isStalled: Bool { idleMs >= 120_000 }
 }
 
 /// A snapshot of a run's progress.

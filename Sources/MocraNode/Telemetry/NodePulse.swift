@@ -16,8 +16,8 @@ final class NodePulse: Sendable {
         var sinkNames: [String]
         /// The name of the run's job.
         var name: String?
-        /// By sink, why its deliveries are failing.
-        var outputErrors: [String: String] = [:]
+        /// By sink, why it says that its deliveries are failing.
+        var reportedErrors: [String: String] = [:]
         var progress = RunProgress()
         var pause: IntakePause?
         /// The estimated remaining time, as text; nil without an estimate.
@@ -28,6 +28,15 @@ final class NodePulse: Sendable {
         var pagesPerSecond = 0.0
 
         var sinks: [(String, SinkProgress)] { Array(zip(sinkNames, progress.sinks)) }
+
+        /// By sink, why it takes no data. One that reports nothing is noticed by its items' wait.
+        var outputErrors: [String: String] {
+            var errors = reportedErrors
+            for (name, sink) in sinks where sink.isStalled && errors[name] == nil {
+                errors[name] = "sink \(name) has accepted no item for \(HumanText.duration(ms: sink.idleMs))"
+            }
+            return errors
+        }
 
         /// What keeps the run from fetching or finishing, if anything.
         var waitsFor: String? {
@@ -50,6 +59,7 @@ final class NodePulse: Sendable {
             progress.elapsedMs = max(progress.elapsedMs, other.progress.elapsedMs)
             for (index, sink) in zip(progress.sinks.indices, other.progress.sinks) {
                 progress.sinks[index].waitingBytes += sink.waitingBytes
+                progress.sinks[index].idleMs = max(progress.sinks[index].idleMs, sink.idleMs)
             }
             progress.backlog = other.progress.backlog?.adding(progress.backlog) ?? progress.backlog
             (pause, forecast) = (pause ?? other.pause, nil)
@@ -74,8 +84,10 @@ final class NodePulse: Sendable {
         var runs: [String: Watched] = [:]
         /// The keys in `runs` of each sharded run.
         var parts: [String: Set<String>] = [:]
-        /// By run, as `Run.outputErrors`. A sink can fail before the run's engines have begun.
+        /// By run, as `Run.reportedErrors`. A sink can fail before the run's engines have begun.
         var outputErrors: [String: [String: String]] = [:]
+        /// By key in `runs`, the names of an engine's stalled sinks, if it has any.
+        var stalledSinks: [String: [String]] = [:]
         /// By the id of their set in the pool.
         var loops: [Int: [LoopStatistics]] = [:]
         var totals: RunTotals = RunTotals()
@@ -138,7 +150,7 @@ final class NodePulse: Sendable {
     var failingSinks: Set<String> {
         state.withLock { state in
             Set(state.outputErrors.filter { state.isActive($0.key) }.values.flatMap(\.keys))
-                .subtracting([Self.savedFiles])
+                .union(state.stalledSinks.values.joined()).subtracting([Self.savedFiles])
         }
     }
 
@@ -173,7 +185,7 @@ final class NodePulse: Sendable {
                 run: Run(
                     modules: record.modules.joined(separator: "+"), account: record.account,
                     sinkNames: engine.itemSinkNames, name: record.name,
-                    outputErrors: state.outputErrors[record.id] ?? [:], deadLetters: deadLetters),
+                    reportedErrors: state.outputErrors[record.id] ?? [:], deadLetters: deadLetters),
                 forecast: ForecastMachine(pagesMax: pagesMax, maxTimeMs: nil),
                 counted: isNew ? RunProgress() : state.before[key],
                 lookedAt: .now())
@@ -184,6 +196,7 @@ final class NodePulse: Sendable {
     func ended(_ key: String, _ progress: RunProgress?) {
         state.withLock { state in
             guard let watched = state.runs.removeValue(forKey: key) else { return }
+            state.stalledSinks[key] = nil
             if let progress { state.add(progress, of: watched.run, counted: watched.counted) }
             // A shard's engine needs no baseline in `before`, because its key is never reused.
             let id = Self.run(ofKey: key)
@@ -212,7 +225,7 @@ final class NodePulse: Sendable {
             var errors = state.outputErrors[run] ?? [:]
             guard exchange(&errors[name], with: error) != error else { return }
             state.outputErrors[run] = errors.isEmpty ? nil : errors
-            for key in state.parts[run] ?? [run] { state.runs[key]?.run.outputErrors = errors }
+            for key in state.parts[run] ?? [run] { state.runs[key]?.run.reportedErrors = errors }
         }
     }
 
@@ -314,6 +327,8 @@ final class NodePulse: Sendable {
 
             watched.run.forecast = watched.forecast.observed(progress).map { "\($0)" }
             state.runs[id] = watched
+            let stalled = watched.run.sinks.filter(\.1.isStalled).map(\.0)
+            state.stalledSinks[id] = stalled.isEmpty ? nil : stalled
         }
     }
 }

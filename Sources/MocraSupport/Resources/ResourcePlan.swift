@@ -13,6 +13,8 @@ package struct ResourcePlan: Sendable {
         package var blockCacheBytes: Int?
         /// A node with shards keeps them in a second store.
         package var stores: Int = 1
+        /// The shards that the node may have to own.
+        package var shards: Int = 0
 
         package init() {}
     }
@@ -29,6 +31,9 @@ package struct ResourcePlan: Sendable {
     private static let parserBytes: Int = 40 * mib
     private static let encoderBytes: Int = 4 * mib
     private static let uploadBytes: Int = 512 << 10
+    /// The threads of the API, the outputs and the disk, and those that each CPU adds to all pools together.
+    private static let fixedThreads: Int = 24
+    private static let threadsPerCPU: Int = 6
 
     package let resources: ProcessResources
     package let loops: Int
@@ -61,10 +66,13 @@ package struct ResourcePlan: Sendable {
     package let converters: Int
     /// The limit of each converter process.
     package let converterBytes: Int
+    /// Roughly how many threads the process has when all pools are in use.
+    package let threads: Int
 
     package init(_ resources: ProcessResources, _ overrides: Overrides = Overrides()) {
         let mib: Int = Self.mib
-        let cpus: Int = resources.cpus
+        let cpus: Int = max(
+            1, min(resources.cpus, (resources.threads - Self.fixedThreads) / Self.threadsPerCPU))
         let memory: Int = resources.memoryBytes
         let margin: Int = memory / 4
         func fit(_ value: Int, _ least: Int, _ most: Int) -> Int { max(least, min(value, most)) }
@@ -107,7 +115,12 @@ package struct ResourcePlan: Sendable {
 
         converters = fit(margin / (512 * mib), 1, cpus)
         converterBytes = fit(margin / converters, 128 * mib, 1_024 * mib)
+        // Each loop has a store thread, and so has each shard.
+        threads = Self.fixedThreads + 2 * loops + parsers + 2 * encoders + converters + overrides.shards
     }
+
+    /// For the bodies and items that all runs and shards of a node have on the way to their outputs.
+    package var outputBytes: Int { loops * archiveBytesPerLoop }
 
     /// What each part of the process takes when it is full. `count` is that of its threads or connections.
     package var budgets: [(name: String, count: Int?, bytes: Int)] {
@@ -128,7 +141,7 @@ package struct ResourcePlan: Sendable {
             whole("Raft store", raftStoreBytes),
             whole("module cache store", cacheStoreBytes),
             whole("site indexes", siteIndexBytes),
-            whole("archive queue", loops * archiveBytesPerLoop),
+            whole("output queues", outputBytes),
             each("compression threads", encoders, Self.encoderBytes),
             each("part encoders", partEncoders, 3 * rowGroupBytes),
             each("uploads per output", uploads, Self.uploadBytes),
@@ -152,8 +165,8 @@ package struct ResourcePlan: Sendable {
     package func bodyBytes(hasStore: Bool, buffersOutput: Bool) -> Int {
         let storeBytes: Int = hasStore ? 0 : stores * (blockCacheBytes + memtableBytes)
         let rowBytes: Int = partEncoders * 3 * rowGroupBytes
-        let outputBytes: Int = buffersOutput ? 0 : loops * archiveBytesPerLoop + rowBytes
-        return min(bodyBytes + storeBytes + outputBytes, resources.memoryBytes / 4)
+        let unusedBytes: Int = buffersOutput ? 0 : outputBytes + rowBytes
+        return min(bodyBytes + storeBytes + unusedBytes, resources.memoryBytes / 4)
     }
 
     /// The memory of one more site index, which leaves half of the rest for later ones.

@@ -34,11 +34,14 @@ package enum UsableMemory {
 
     private static func limit(in directory: String, isVersion2: Bool, read: (String) -> String?) -> Int? {
         // Above memory.high, the kernel throttles the process.
-        (isVersion2 ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"])
+        let own = (isVersion2 ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"])
             .compactMap { read("\(directory)/\($0)") }
             // A file without a limit says "max".
             .compactMap { Int($0.prefix(while: \.isNumber)) }
-            .min()
+        // Version 1 also shows the limit of an ancestor that is not mounted, such as an ECS task's.
+        let inherited =
+            isVersion2 ? nil : number("hierarchical_memory_limit", in: read("\(directory)/memory.stat"))
+        return (own + [inherited].compactMap(\.self)).min()
     }
 
     /// The number on the line that starts with `label`.

@@ -137,7 +137,9 @@ class Pod:
             mount -t overlay overlay -o lowerdir={etc}:/etc /etc
             mount -t tmpfs tmpfs /var/lib; mkdir /var/lib/mocra
         """
-        script += "".join(f"mount --bind {source} {target}\n" for target, source in self.mounts.items())
+        # The test's own files, and so the sources of the other mounts, may be below /tmp.
+        mounts = {target: source for target, source in self.mounts.items() if target != "/tmp"}
+        script += "".join(f"mount --bind {source} {target}\n" for target, source in mounts.items())
         run(*self.prefix, "sh", "-ec", script)
         if subdomain := self.spec.get("subdomain"):
             host = f"{self.name}.{subdomain}.{self.kubelet.namespace}.svc.cluster.local"

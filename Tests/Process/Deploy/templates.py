@@ -73,6 +73,8 @@ def render(values: Values, release: str = "crawl") -> dict[str, Values]:
     assert workload["selector"]["matchLabels"] == service["spec"]["selector"]
     volumes = pod["volumes"] + [claim["metadata"] for claim in workload.get("volumeClaimTemplates", [])]
     assert {mount["name"] for mount in container["volumeMounts"]} == {volume["name"] for volume in volumes}
+    writable = {mount["mountPath"] for mount in container["volumeMounts"] if not mount.get("readOnly")}
+    assert writable == {"/var/lib/mocra", "/tmp"}
     assert {port["targetPort"] for port in service["spec"]["ports"]} == {
         p["name"] for p in container["ports"]
     }

@@ -2,10 +2,12 @@
 
 import json
 import re
+import threading
 import time
 
 import pytest
 from harness import STEADY_RAFT, Cluster, Lab, site_module, wait_until
+from Jobs.support import Fleet, allow_all
 from sharding import NATS, STOPPED, sharded, wait_balanced
 from Sinks.s3_servers import Gateway, environment, error, require
 from web import Web
@@ -149,3 +151,28 @@ def test_a_stopping_shard_keeps_its_lease_until_a_slow_upload_ends(lab: Lab) -> 
     assert store.keys(bucket), "the stop did not wait for the upload"
     node.start().wait_for_run(run, timeout=120)
     assert sorted(item["url"] for item in store.items(bucket, "")) == web.urls()
+
+
+def test_an_output_that_accepts_nothing_is_reported_and_stops_no_other_run(lab: Lab) -> None:
+    gateway, web, end = Gateway(lab), Web(lab, hosts=2, pages=60), threading.Event()
+    lab.callback(end.set)
+    bucket = gateway.store.bucket()
+
+    def hang(call):
+        if call.method == "PUT":
+            end.wait()
+        return gateway.forward(call)
+
+    gateway.fault = hang
+    prefix = f"s3://{bucket}/?timeout_ms=600000&rotate_bytes=1kB"
+    fleet = Fleet(lab, {"jobs": {"prefixes": [prefix]}}, store=gateway)
+    node, flags = fleet.nodes[0], [web.url(), *allow_all(web)]
+    run = fleet.submit(*flags, "-o", f"s3://{bucket}/a.jsonl", "--delay", "20", "--detach").stdout.strip()
+    wait_until("the report", lambda: "has accepted no item" in node.cli("runs", run).stdout, timeout=240)
+    assert node.get("/health")["components"]["sinks"]["status"] == "degraded"
+    assert 'mocra_sink_up{sink="job-output-1"} 0' in node.get("/metrics")
+    assert node.request("GET", "/live").status == 200
+    assert fleet.submit(*flags).returncode == 0
+    end.set()
+    node.wait_for_run(run)
+    assert node.get("/health")["status"] == "up"

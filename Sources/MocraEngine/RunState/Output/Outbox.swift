@@ -80,6 +80,8 @@ final class Outbox: Sendable {
     /// Nil if the sinks have no records.
     let records: OutputRecords?
     let marks: PartMarks = PartMarks()
+    /// The run's part of its node's memory for output. Nil outside a node.
+    let memory: OutputBudget.Account?
     private let run: RunIdentifier
     private let writer: StoreWriter
     private let state: Mutex<State>
@@ -92,8 +94,9 @@ final class Outbox: Sendable {
     init(
         _ sinks: [any Sink], of run: RunIdentifier, writer: StoreWriter, from opening: Position = Position(),
         openedAt: UInt64 = 0, names: SinkNames, routing: SinkRouting = SinkRouting(),
-        tracer: (any StageTracer)? = nil, records: OutputRecords? = nil
+        tracer: (any StageTracer)? = nil, records: OutputRecords? = nil, memory: OutputBudget.Account? = nil
     ) {
+        self.memory = memory
         self.records = records
         (self.routing, self.tracer) = (routing, tracer)
         self.sinks = sinks.isEmpty ? [NoSink()] : sinks
@@ -109,7 +112,7 @@ final class Outbox: Sendable {
     }
 
     /// Each sink's progress.
-    var progress: [SinkProgress] { state.withLock { $0.lines.map(\.progress) } }
+    var progress: [SinkProgress] { state.withLock { $0.lines.map { $0.progress(at: .now()) } } }
 
     /// The last row that all of the run's sinks have made durable.
     var deliveredSequence: UInt64 {
@@ -140,9 +143,10 @@ final class Outbox: Sendable {
 
     /// Queues the items of a row whose commit is durable. Call it in commit order. It never waits.
     func push(_ sequence: UInt64, _ items: ItemBatch) {
+        let entry = entry(sequence, items)
         let drains = state.withLock { state in
             state.lines.indices.compactMap { index in
-                state.lines[index].add(entry(sequence, items, for: index))
+                state.lines[index].add(entry.routed(to: index, by: routing))
                 return state.lines[index].drain.take()
             }
         }
@@ -162,6 +166,7 @@ final class Outbox: Sendable {
 
     /// Queues the rows of an earlier process in one step, so that a sink gets the same batches as before.
     func restore(_ rows: [(sequence: UInt64, items: ItemBatch)]) {
+        let rows = rows.map { entry($0.sequence, $0.items) }
         let drains = state.withLock { state in
             let absent = state.position.sinks.filter { !names.contains($0.key) }.values.map(\.sequence).min()
             return state.lines.indices.compactMap { index in
@@ -169,10 +174,10 @@ final class Outbox: Sendable {
                 // This sink has passed these rows while they were still routed to one that is gone.
                 for row in rows where row.sequence <= known && row.sequence > absent ?? .max {
                     guard routing.hasLostItsSinks(row.items) else { continue }
-                    state.lines[index].add(entry(known, row.items, for: index))
+                    state.lines[index].add(entry(known, row.items).routed(to: index, by: routing))
                 }
                 for row in rows where row.sequence > known {
-                    state.lines[index].add(entry(row.sequence, row.items, for: index))
+                    state.lines[index].add(row.routed(to: index, by: routing))
                 }
                 if (sinks[index] as? SinkShare)?.writesRepeats == true {
                     state.lines[index].mayRepeat = state.lines[index].progress.undeliveredItems > 0
@@ -183,10 +188,8 @@ final class Outbox: Sendable {
         for drain in drains { drain.resume() }
     }
 
-    /// A sink gets an empty entry for items that are routed elsewhere: its commit point must still pass the
-    /// row, or the row would never be deleted.
-    private func entry(_ sequence: UInt64, _ items: ItemBatch, for index: Int) -> Entry {
-        Entry(sequence: sequence, items: routing.sink(at: index, takes: items) ? items : ItemBatch())
+    private func entry(_ sequence: UInt64, _ items: ItemBatch) -> Entry {
+        Entry(sequence: sequence, items: items, charge: memory.map { .init(items.lines.count, to: $0) })
     }
 
     /// Whether `waitForRoom` would return at once.
@@ -293,8 +296,7 @@ final class Outbox: Sendable {
     /// Discards a failed sink's backlog, so that no worker waits for it.
     private func fail(_ index: Int) {
         let waiting = state.withLock { state in
-            state.lines[index].hasFailed = true
-            _ = state.lines[index].take()
+            state.lines[index].fail()
             return state.takeWaiting()
         }
         for continuation in waiting { continuation.resume() }
@@ -460,13 +462,12 @@ final class Outbox: Sendable {
                 throw .sink(.closed(path: names[index]))
             }
         }
-        return entries.map { Entry(sequence: $0.sequence, items: amend($0.items)) }
+        return entries.map { Entry(sequence: $0.sequence, items: amend($0.items), charge: $0.charge) }
     }
 
     private func noteWritten(_ entry: Entry, _ index: Int) {
         let waiting = state.withLock { state in
-            state.lines[index].progress.items += entry.items.count
-            state.lines[index].lag.written(queuedAt: entry.queuedAt, at: .now())
+            state.lines[index].written(entry, at: .now())
             return state.takeWaiting()
         }
         for continuation in waiting { continuation.resume() }
@@ -474,7 +475,7 @@ final class Outbox: Sendable {
 
     /// Whether the sink's commit may be deferred for more items.
     private func mayWait(since committedAt: LoopInstant) -> Bool {
-        committedAt.milliseconds(to: .now()) < Self.commitMs && !Task.isCancelled
+        committedAt.milliseconds(to: .now()) < Self.commitMs && !Task.isCancelled && memory?.isFull != true
             && !state.withLock { $0.isClosed }
     }
 
@@ -488,9 +489,8 @@ final class Outbox: Sendable {
     /// Pauses after a commit. Each one waits for the disk, so a busy run should cover many pages with it.
     private func gather(_ index: Int) async {
         let pause = state.withLock { state -> Task<Void, Never>? in
-            guard !state.isClosed, !Task.isCancelled, !state.lines[index].hasGatheredEnough else {
-                return nil
-            }
+            let isEnough = state.lines[index].hasGatheredEnough
+            guard !state.isClosed, !Task.isCancelled, !isEnough else { return nil }
             // A cancelled sleep only ends the pause.
             state.lines[index].pause =
                 state.lines[index].isShared
@@ -538,7 +538,7 @@ final class Outbox: Sendable {
                 endSpan?(true)
                 throw .sink(error)
             }
-            state.withLock { $0.lines[index].committed() }
+            state.withLock { $0.lines[index].committed(at: .now()) }
         }
         guard let receipts else {
             return try await write([names[index]: Position.SinkCursor(sequence: sequence, position: end)])

@@ -4,7 +4,17 @@ import MocraFastPath
 struct OutboxEntry: Sendable {
     var sequence: UInt64
     var items: ItemBatch
+    /// The items' part of a node's memory, which the entries of a row share.
+    var charge: OutputBudget.Charge?
     let queuedAt: LoopInstant = .now()
+}
+
+extension OutboxEntry {
+    /// The entry as a sink gets it. It is empty for items that are routed elsewhere: the sink's commit point
+    /// must still pass the row, or the row would never be deleted.
+    func routed(to index: Int, by routing: SinkRouting) -> OutboxEntry {
+        routing.sink(at: index, takes: items) ? self : OutboxEntry(sequence: sequence, items: ItemBatch())
+    }
 }
 
 /// The delivery queue of one sink.
@@ -30,9 +40,25 @@ struct OutboxLine {
     var pause: Task<Void, Never>?
     /// Its delivery task, while that waits for entries.
     var drain: CheckedContinuation<Void, Never>?
+    /// The memory of the items that a shared sink holds until their commit.
+    var uncommitted: [OutputBudget.Charge] = []
+    /// When the sink last took or committed items, or else began to have some waiting.
+    var advancedAt: LoopInstant = LoopInstant(nanoseconds: 0)
 
     var isFull: Bool { progress.waitingBytes > SinkProgress.waitingBytesMax || lag.isFull && !hasFailed }
     var hasGatheredEnough: Bool { isShared && progress.waitingBytes >= Outbox.sharedGatherBytes }
+
+    func progress(at now: LoopInstant) -> SinkProgress {
+        var current = progress
+        if progress.undeliveredItems > 0, !hasFailed { current.idleMs = advancedAt.milliseconds(to: now) }
+        return current
+    }
+
+    mutating func fail() {
+        hasFailed = true
+        uncommitted = []
+        _ = take()
+    }
 
     mutating func take() -> [OutboxEntry] {
         defer { (entries, progress.waitingBytes) = ([], 0) }
@@ -53,7 +79,16 @@ struct OutboxLine {
         }
     }
 
-    mutating func committed() {
+    mutating func written(_ entry: OutboxEntry, at now: LoopInstant) {
+        progress.items += entry.items.count
+        lag.written(queuedAt: entry.queuedAt, at: now)
+        advancedAt = now
+        if isShared, let charge = entry.charge { uncommitted.append(charge) }
+    }
+
+    mutating func committed(at now: LoopInstant) {
+        advancedAt = now
+        uncommitted = []
         progress.checkpoints += 1
         progress.undeliveredItems -= progress.items - exchange(&committedItems, with: progress.items)
     }
@@ -63,6 +98,7 @@ struct OutboxLine {
     }
 
     mutating func add(_ entry: OutboxEntry) {
+        if progress.undeliveredItems == 0 { advancedAt = entry.queuedAt }
         progress.undeliveredItems += entry.items.count
         lastSequence = entry.sequence
         guard !hasFailed else { return }

@@ -16,7 +16,9 @@ final class LaneLoad {
         let load = LoadLimitMachine(
             limitMax: limits.workersMax,
             context.lifeCycle.handover == nil ? .run(lanes: limits.laneCount) : .shard)
-        admission = AdmissionMachine(process: ProcessMachine(load, sinkBytesMax: limits.sinkBytesMax))
+        admission = AdmissionMachine(
+            process: ProcessMachine(
+                load, sinkBytesMax: limits.sinkBytesMax, outputMemory: context.durable?.outbox.memory))
         workers = WorkerPool(limit: limits.workersMax)
         loop = (lane as? any NetworkLane)?.ringLoop
         ordersHosts = context.politeness.weights != nil

@@ -5,7 +5,11 @@ import MocraFastPath
 struct ProcessMachine {
     /// Enough for the pages of one disk sync.
     private static let sinkWaitsMax: Int = 128
+    /// Other lanes and runs free the shared memory without waking this lane.
+    private static let outputPollMs: Int = 50
 
+    /// Nil outside a node.
+    let outputMemory: OutputBudget.Account?
     private let sinkBytesMax: Int
     var load: LoadLimitMachine
     /// How many stages can take no more pages for now.
@@ -16,7 +20,8 @@ struct ProcessMachine {
     private(set) var sinkWaits: Int = 0
     private var sinkBytes: Int = 0
 
-    init(_ load: LoadLimitMachine, sinkBytesMax: Int = 64 << 20) {
+    init(_ load: LoadLimitMachine, sinkBytesMax: Int = 64 << 20, outputMemory: OutputBudget.Account? = nil) {
+        self.outputMemory = outputMemory
         self.load = load
         self.sinkBytesMax = sinkBytesMax
     }
@@ -30,7 +35,7 @@ struct ProcessMachine {
     mutating func endSinkWait(
         bytes: Int = 0, _ workingSet: inout WorkingSetMachine, at now: @autoclosure () -> LoopInstant
     ) {
-        if isSinkFull { workingSet.heldBySink(at: now()) }
+        if isSinkFull || outputMemory?.isFull == true { workingSet.heldBySink(at: now()) }
         sinkWaits -= 1
         sinkBytes -= bytes
     }
@@ -41,6 +46,10 @@ struct ProcessMachine {
         if facts.isSuspended { return LaneHold(reason: .suspended) }
         if isSinkFull { return LaneHold(reason: .sink) }
         if backlogWaits > 0 { return LaneHold(reason: .store) }
+        if outputMemory?.isFull == true {
+            let reason: LaneHold.Reason = commitWaits > sinkWaits ? .store : .sink
+            return LaneHold(reason: reason, until: now().advanced(byMs: Self.outputPollMs))
+        }
         if saturatedStages > 0 { return LaneHold(reason: .stage) }
         guard load.cause != nil, case let now = now(), var (limit, end) = load.limit(at: now) else {
             return nil

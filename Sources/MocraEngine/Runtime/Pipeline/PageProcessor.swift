@@ -88,6 +88,8 @@ final class PageProcessor {
     /// Passes a verdict through the last phase, commits the page if it is done, and ends its lease.
     func finish(_ attempt: Attempt, _ verdict: Verdict) async {
         guard !attempt.isSettled else { return }
+        var heldBytes = chargeOutput(of: attempt)
+        defer { load.admission.process.outputMemory?.add(-heldBytes) }
         var verdict = settler.review(
             attempt.writes.isEmpty ? verdict : await afterWrites(attempt, verdict), attempt)
         // The verdict phase may have added more.
@@ -105,11 +107,22 @@ final class PageProcessor {
             return settler.settle(attempt, failure)
         }
         settler.settle(attempt, .commit)
+        // The outbox counts the items from now on.
+        load.admission.process.outputMemory?.add(-exchange(&heldBytes, with: 0))
         // The page is committed and its lease has ended, so slow sinks hold up only this worker.
         guard let outbox = store?.durable.outbox, !outbox.hasRoom else { return }
         load.admission.process.beginSinkWait()
         await outbox.waitForRoom()
         load.admission.process.endSinkWait(&queue.frontier.workingSet, at: .now())
+    }
+
+    /// Counts a page's items and its archive's copy of the body in the node's budget, and returns their size.
+    @inline(never)
+    private func chargeOutput(of attempt: Attempt) -> Int {
+        guard let memory = load.admission.process.outputMemory else { return 0 }
+        let bytes = attempt.output.items.lines.count + (attempt.writes.isEmpty ? 0 : attempt.record.bytes)
+        memory.add(bytes)
+        return bytes
     }
 
     @inline(never)

@@ -15,6 +15,7 @@ package final class CrawlRuntime: Sendable {
     let queueMemory: MemoryBudget = MemoryBudget()
     /// The runs' shared budget for hosts' seen logs in memory. Units: KiB.
     let seenMemory: MemoryBudget = MemoryBudget()
+    let outputMemory: OutputBudget
     package let addresses = AddressLimiter()
     private let disk = Mutex<(freeBytes: UInt64?, validUntil: LoopInstant)?>(nil)
 
@@ -24,6 +25,7 @@ package final class CrawlRuntime: Sendable {
     package init(
         _ configuration: EngineConfiguration, onFailure: @escaping @Sendable (StoreError) -> Void
     ) throws(StoreError) {
+        outputMemory = OutputBudget(bytesMax: configuration.resources.outputBytes)
         store = try SharedStore(
             dataDirectory: configuration.node.dataDirectory, options: StoreOptions(configuration),
             onFailure: onFailure)

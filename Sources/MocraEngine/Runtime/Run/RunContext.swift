@@ -71,7 +71,7 @@ final class RunContext: Sendable {
             demotesWaste: !plan.isStanding && modules.allSatisfy(\.followsAllLinks),
             isStanding: plan.isStanding)
         let storage: RunStorage =
-            state.map { .persistent($0.durableRun(plan, options.tracer, coordinator), $0.board) }
+            state.map { .persistent($0.durableRun(plan, options, coordinator), $0.board) }
             ?? .inMemory(WorkflowKeeper())
         self.storage = storage
         if options.waitsForDecisions { storage.suspensions.onChange.callback = WorkGauge(coordinator).change }

@@ -42,13 +42,12 @@ struct RunState: Sendable {
         return LoopInstant(nanoseconds: now - min(now, UInt64(restedMs) * 1_000_000))
     }
 
-    func durableRun(_ plan: RunPlan, _ tracer: (any StageTracer)?, _ coordinator: RunCoordinator)
-        -> DurableRun
-    {
+    func durableRun(_ plan: RunPlan, _ options: RunOptions, _ coordinator: RunCoordinator) -> DurableRun {
         let outbox = Outbox(
             plan.itemSinks, of: opening.run, writer: writer, from: opening.outbox,
-            openedAt: opening.counts.outboxSequence, names: names, routing: plan.routing, tracer: tracer,
-            records: outputs)
+            openedAt: opening.counts.outboxSequence, names: names, routing: plan.routing,
+            tracer: options.tracer, records: outputs,
+            memory: options.runtime?.outputMemory.account(of: opening.run))
         return DurableRun(partitions, outbox: outbox, intake: intake, coordinator: coordinator)
     }
 

@@ -88,10 +88,14 @@ spec:
       volumeMounts:
         - { name: data, mountPath: /var/lib/mocra }
         - { name: config, mountPath: /etc/mocra, readOnly: true }
+        - { name: tmp, mountPath: /tmp }
         {{- if .Values.moduleSecrets }}
         - { name: secrets, mountPath: /run/secrets, readOnly: true }
         {{- end }}
   volumes:
+    # Backups and saved files pass through it on their way to S3, and lists on their way from there.
+    - name: tmp
+      emptyDir: { sizeLimit: {{ .Values.storage.size }} }
     - name: config
       projected:
         defaultMode: 0440

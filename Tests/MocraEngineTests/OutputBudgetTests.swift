@@ -1,0 +1,72 @@
+import MocraFastPath
+import Testing
+
+@testable import MocraEngine
+
+@Suite struct OutputBudgetTests {
+    private let budget = OutputBudget(bytesMax: 1_000_000)
+
+    private func account(_ number: UInt64) -> OutputBudget.Account {
+        budget.account(of: RunIdentifier(high: 0, low: number))
+    }
+
+    /// Adds bytes until the run has to wait, and returns their number.
+    private func fill(_ account: OutputBudget.Account) -> Int {
+        var bytes = 0
+        while !account.isFull {
+            account.add(100)
+            bytes += 100
+        }
+        return bytes
+    }
+
+    @Test func `the shards of a run share one account`() {
+        let shards = (0..<32).map { _ in account(1) }
+        #expect(shards.map(fill).reduce(0, +) == 750_000)
+    }
+
+    @Test func `a stuck run leaves another a quarter, however far its pages in flight overshoot`() {
+        let (stuck, healthy) = (account(1), account(2))
+        stuck.add(50_000_000)
+        #expect(fill(healthy) == 250_000)
+    }
+
+    @Test func `many stuck runs together take a small multiple of the budget`() {
+        let accounts = (1...100).map(account)
+        #expect(accounts.map(fill).reduce(0, +) < 3_000_000)
+    }
+
+    @Test func `a lane waits while its run is full, and looks again by itself`() {
+        let account = account(1)
+        let process = ProcessMachine(LoadLimitMachine(limitMax: 100, .shard), outputMemory: account)
+        let (facts, now) = (AdmissionMachine.Facts(busyWorkers: 0), LoopInstant(nanoseconds: 0))
+        let charge = OutputBudget.Charge(800_000, to: account)
+        #expect(process.hold(facts, at: now) == LaneHold(reason: .sink, until: now.advanced(byMs: 50)))
+        _ = consume charge
+        #expect(process.hold(facts, at: now) == nil)
+    }
+
+    @Test(arguments: [false, true])
+    func `items count until their sink has them, or a shared sink has committed them`(isShared: Bool) {
+        let account = account(1)
+        var line = OutboxLine(isShared: isShared)
+        line.add(OutboxEntry(sequence: 1, items: ItemBatch(), charge: .init(800_000, to: account)))
+        #expect(account.isFull)
+        for entry in line.take() { line.written(entry, at: .now()) }
+        #expect(account.isFull == isShared)
+        line.committed(at: .now())
+        #expect(!account.isFull)
+    }
+
+    @Test func `a sink is stalled only while items have waited for minutes`() {
+        var line = OutboxLine(isShared: false)
+        let start = LoopInstant.now()
+        line.committed(at: start)
+        #expect(!line.progress(at: start.advanced(byMs: 900_000)).isStalled)
+        line.progress.undeliveredItems = 5
+        #expect(!line.progress(at: start.advanced(byMs: 60_000)).isStalled)
+        #expect(line.progress(at: start.advanced(byMs: 130_000)).isStalled)
+        line.committed(at: start.advanced(byMs: 130_000))
+        #expect(!line.progress(at: start.advanced(byMs: 140_000)).isStalled)
+    }
+}
