@@ -44,7 +44,11 @@ enum MovedRecord: Sendable {
     static let countMax: Int = 1 << 46
     /// The same for what is counted in 32 bits.
     private static let smallCountMax: Int = 1 << 30
-    private static let traits: RequestWork.Traits = [.urgent, .listInput, .unfetched, .fallback, .bareDomain]
+    /// The traits of logins, forms and pagination, which no job has.
+    private static let moduleTraits: RequestWork.Traits = [
+        .holdsSession, .uncached, .login, .nextPage, .guessed, .loginProbe, .duplicate, .proposed, .search,
+        .expectsEnd,
+    ]
 
     var section: MovedCrawl.Section {
         switch self {
@@ -225,35 +229,48 @@ enum MovedRecord: Sendable {
         return .override(name, order)
     }
 
-    /// Builds the row anew from the fields that a job's requests use. The others could choose a method, a
-    /// session, a downloader or a browser's script. The crawl log and the attempts stay behind.
+    /// Carries the whole row, except for what no job may choose: a method, a session, a downloader, a
+    /// browser's script or its own limits. The crawl log and the attempts stay behind.
     private static func request(_ reader: inout RowReader) throws(RowError) -> FrontierRow {
-        let stored = try FrontierRow(try reader.nested())
-        let old = stored.request
-        guard old.method == "GET", old.body.isEmpty, old.headers.isEmpty, old.idempotencyKey == nil,
-            old.session == nil, old.downloader == nil
-        else { throw refusal("a request that is not a plain GET") }
-        var request = Request(old.url)
-        request.dontFilter = old.dontFilter
-        request.priority = Int(Int16(clamping: old.priority))
-        if let work = old.work {
-            request.work = RequestWork(salt: work.salt, work.traits.intersection(traits))
-        }
-        if !old.meta.isEmpty { request.meta = old.meta }
-        // Steps count on from these numbers.
-        for case let number? in old.meta.values.map({ Int($0) }) { _ = try small(number) }
-        if request.has(.listInput) { _ = try checked(ListInput(request)) }
-        var row = FrontierRow(
-            node: stored.node, identity: stored.identity, depth: try small(stored.depth),
-            priority: Int(clamping: Int32(clamping: stored.priority)), request: request,
-            parent: stored.parent,
-            redirectChain: stored.redirectChain)
+        var row = try FrontierRow(try reader.nested())
+        row.request = try checked(row.request)
+        row.depth = try small(row.depth)
+        row.priority = Int(Int32(clamping: row.priority))
         let latest = WallClockInstant.now().milliseconds + Int64(RetryAfter.waitMsMax)
-        row.notBefore = stored.notBefore.map {
+        row.notBefore = row.notBefore.map {
             WallClockInstant(milliseconds: max(1, min($0.milliseconds, latest)))
         }
-        row.lineage = stored.lineage
+        row.tries = RequestTries()
+        row.parentLog = 0
+        row.lastLog = 0
+        row.deaths = 0
+        row.laps = 0
+        row.fallsBackFor = nil
         return row
+    }
+
+    private static func checked(_ stored: Request) throws(RowError) -> Request {
+        var request = stored
+        guard request.method == "GET", request.body.isEmpty, request.headers.isEmpty,
+            request.idempotencyKey == nil, request.session == nil, request.downloader == nil
+        else { throw refusal("a request that is not a plain GET") }
+        // It is appended to the URL's origin, so any other start could name another host.
+        guard request.spelling?.utf8.first ?? UInt8(ascii: "/") == UInt8(ascii: "/") else {
+            throw refusal("a spelling that is no path")
+        }
+        request.priority = Int(Int16(clamping: request.priority))
+        request.render = nil
+        // Assigning these would give a plain request details.
+        if request.timeoutMs != nil { request.timeoutMs = nil }
+        if request.maxRetries != nil { request.maxRetries = nil }
+        if request.responseCache != nil { request.responseCache = nil }
+        request.work?.traits.subtract(moduleTraits)
+        request.work?.restart = []
+        request.work?.level = 0
+        // Steps count on from these numbers.
+        for case let number? in request.meta.values.map({ Int($0) }) { _ = try small(number) }
+        if request.has(.listInput) { _ = try checked(ListInput(request)) }
+        return request
     }
 
     /// An input's JSON is copied into its row as it is.
