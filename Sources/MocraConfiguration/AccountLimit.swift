@@ -4,7 +4,7 @@
 public struct AccountLimit: Sendable, Equatable {
     /// An account name, or a prefix such as `free-*`. The first matching entry applies.
     public var match: String
-    /// Maximum concurrent runs.
+    /// Maximum concurrent runs of each matching account.
     public var runsMax: Int?
     /// Maximum queued runs of each matching account.
     public var queuedMax: Int?

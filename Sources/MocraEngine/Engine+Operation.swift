@@ -56,8 +56,8 @@ extension Engine {
     /// Queues more seeds for a site crawl. False unless the run has taken them all.
     ///
     /// - Parameter indexes: Of all the seeds that were added to this run, including these. The scope keeps
-    ///   their hosts until the run ends, so a resume must get them as streamed seeds.
-    package func add(_ seeds: SeedFile, indexes: [SeedIndex]) async throws -> Bool {
+    ///   their hosts until the run ends, so a resume must get them as streamed seeds. Nil adds no host.
+    package func add(_ seeds: SeedFile, indexes: [SeedIndex]? = nil) async throws -> Bool {
         try await withRun { run in
             try await SeedAddition(lane: run.lanes[0], context: run.context).add(seeds, indexes: indexes)
         } ?? false

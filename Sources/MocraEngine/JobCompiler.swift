@@ -38,6 +38,8 @@ package struct JobPlace: Sendable {
     package var hasOlderMembers: Bool = false
     /// Whether a changed job keeps its time limit. Like a command, a run that resumes has only a new one.
     package var keepsTimeLimit: Bool = false
+    /// Whether a change's `--exclude` patterns join the earlier ones, instead of replacing them.
+    package var keepsPatterns: Bool = false
 
     package init(configuration: EngineConfiguration, lists: String, uploads: String, state: String?) {
         self.configuration = configuration
@@ -60,6 +62,29 @@ package struct JobOutputs: Sendable {
     package var columnWarning: String?
 
     package init(sinks: [(name: String, sink: ConfiguredSink)]) { self.sinks = sinks }
+}
+
+/// The seeds and block lists that a job has gained since its engine began.
+package struct JobAdditions: Sendable {
+    package var seeds: [(file: SeedFile, index: SeedIndex)] = []
+    /// By the name of their files.
+    package var blockLists: [String: BlockList] = [:]
+
+    package init() {}
+}
+
+extension Engine {
+    /// Extends the run's scope by the seeds' hosts, and applies the block lists. It queues no seed. False
+    /// unless the run is crawling.
+    package func apply(_ additions: JobAdditions) async -> Bool {
+        await withRun { run -> Bool? in
+            let context = run.context
+            guard context.coordinator.stopCause == nil, !context.coordinator.hasEnded else { return false }
+            context.blockLists.setAdded(Array(additions.blockLists.values), for: run.lanes)
+            return additions.seeds.isEmpty
+                || SeedAddition.extendScope(by: additions.seeds.map(\.index), context)
+        } ?? false
+    }
 }
 
 /// Why a job is invalid, or not allowed in its place. The text names the option.
@@ -89,6 +114,16 @@ package protocol JobCompiler: Sendable {
     func shardRefusal(of job: StoredJob) throws -> String?
 
     func outputs(of job: StoredJob, in place: JobPlace) throws -> JobOutputs
+
+    /// Whether a running engine can take all that differs from an earlier job.
+    func isAddition(_ job: StoredJob, to earlier: StoredJob) -> Bool
+
+    /// Puts the job's added exclusions in force for this node's engines, and reads its other additions. It
+    /// blocks.
+    ///
+    /// - Parameter known: An earlier result, whose lists are not read again.
+    func additions(of job: StoredJob, since base: StoredJob, reusing known: JobAdditions, in place: JobPlace)
+        throws -> JobAdditions
 
     /// Registers the job's module. It reads all seeds once.
     func register(_ job: StoredJob, in place: JobPlace, with engine: Engine) throws

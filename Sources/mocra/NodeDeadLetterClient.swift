@@ -30,11 +30,13 @@ struct NodeDeadLetterClient {
     func requeue(_ ids: [String], all: Bool) async throws {
         try selection.checkChoice(ids, all: all)
         guard ids.isEmpty else {
+            var stopped: [String] = []
             for id in ids {
-                _ = try await ask(
-                    "/dlq/messages/\(DeadLetterSelection.identifier(id))/requeue", method: "POST")
+                let path = "/dlq/messages/\(try DeadLetterSelection.identifier(id))/requeue"
+                stopped += try await ask(path, method: "POST")["stopped_runs"].texts
             }
-            return Terminal.printError("\(ids.count) requeued")
+            Terminal.printError("\(ids.count) requeued")
+            return report(stopped: stopped)
         }
         var filter: [String: any Sendable] = [:]
         filter["kind"] = selection.kind
@@ -43,6 +45,14 @@ struct NodeDeadLetterClient {
         filter["limit"] = selection.limit
         let change = try await selection.node.ask("/dlq/requeue", method: "POST", body: filter)
         Terminal.printError("\(change["done"].count) requeued, \(change["gone"].count) not found")
+        report(stopped: change["stopped_runs"].texts)
+    }
+
+    private func report(stopped runs: [String]) {
+        for run in Set(runs).sorted() {
+            Terminal.printError(
+                "run \(run) stays stopped; to fetch its URLs, run: mocra runs \(run) --resume")
+        }
     }
 
     func remove(_ ids: [String], all: Bool) async throws {

@@ -2,6 +2,7 @@ import ArgumentParser
 internal import Foundation
 internal import MocraCrawlCommand
 internal import MocraEngine
+internal import MocraFastPath
 
 struct RunsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -12,7 +13,11 @@ struct RunsCommand: AsyncParsableCommand {
             """)
 
     @OptionGroup var node: NodeOptions
-    @Argument(help: "Run ID. If omitted, list runs, newest first.")
+    @Argument(
+        help: """
+            Run ID. Except with --cancel and --delete, a unique name or start of an ID will do. If omitted, \
+            list runs, newest first.
+            """)
     var id: String?
     @Option(help: ArgumentHelp("Filter by state, such as running or failed.", valueName: "state"))
     var state: String?
@@ -46,12 +51,19 @@ struct RunsCommand: AsyncParsableCommand {
         guard actions.count <= 1 else {
             throw ExitError(ExitError.wrongUse, "give either \(actions[0]) or \(actions[1])")
         }
-        guard let id else {
+        guard var id else {
             if let flag = actions.first { throw ExitError(ExitError.wrongUse, "\(flag) requires a run ID") }
             let answer = try await node.ask("/runs?limit=\(limit)" + (state.map { "&state=\($0)" } ?? ""))
             if node.json { return answer.printRaw() }
             for run in answer["runs"].list { print(Self.line(run)) }
             return
+        }
+        if !cancel, !delete {
+            id = try await node.address.runID(of: id)
+        } else if UUIDv7(id) == nil {
+            let whole = try await node.address.runID(of: id)
+            throw ExitError(
+                ExitError.wrongUse, "\(actions[0]) cannot be undone, so give the whole ID: \(whole)")
         }
         if job { return try await printJob(id) }
         guard !actions.isEmpty else { return try await show(id) }
@@ -142,5 +154,15 @@ struct RunsCommand: AsyncParsableCommand {
         ]
         if let text = texts.compactMap(\.self).first { line += "  \(text)" }
         return line
+    }
+}
+
+extension NodeAddress {
+    /// The id of the run that a user has given by its id, its name or the start of its id.
+    func runID(of text: String) async throws -> String {
+        if let id = UUIDv7(text) { return id.description }
+        guard let segment = text.addingPercentEncoding(withAllowedCharacters: .alphanumerics), !text.isEmpty
+        else { throw ExitError(ExitError.wrongUse, "give a run's ID or name") }
+        return try await ask("/runs/\(segment)")["id"].text ?? segment
     }
 }

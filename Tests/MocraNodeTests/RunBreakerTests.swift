@@ -63,7 +63,7 @@ struct RunBreakerTests {
         limit.runsMax = 1
         limits.accounts = [limit]
         var table = RunTableMachine(limits)
-        for (id, account) in [("1", "free-a"), ("2", "free-b"), ("3", "paid")] {
+        for (id, account) in [("1", "free-a"), ("2", "free-a"), ("3", "free-b")] {
             _ = table.admit(record(id, account: account))
         }
         #expect(table.next(at: Self.at(0))?.id == "1")

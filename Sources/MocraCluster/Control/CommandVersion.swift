@@ -48,8 +48,11 @@ package enum CommandVersion {
     /// Introduced the spelling of a request's URL, the files of feeds, and a job's pattern files, dropped
     /// parameters and pages beyond the scope.
     package static let urlControls: UInt8 = 7
+    /// Introduced additions to a sharded job that its engines take while they run, the slot that a changed
+    /// run keeps, and stops that new work does not undo.
+    package static let amendments: UInt8 = 8
     /// The newest version that this build understands.
-    package static let supported: UInt8 = 7
+    package static let supported: UInt8 = 8
 
     /// The layout of a run that was submitted at this version.
     package static func seenLayout(at version: UInt8) -> SeenLayout {
@@ -67,6 +70,7 @@ extension ControlCommand {
     package var version: UInt8 {
         switch self {
         case .shards(.override(let host, _?)) where host.hasPrefix("*."): CommandVersion.domains
+        case .change(_, _, _, .amends): CommandVersion.amendments
         case .stop, .change, .shards(.setHeir): CommandVersion.steering
         case .cancelTasks: CommandVersion.scheduledTasks
         case .resume: CommandVersion.resumes

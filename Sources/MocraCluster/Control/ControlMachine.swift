@@ -101,7 +101,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             return fire(module, timeMs: timeMs, run)
         case .shards(let change): return perform(change)
         case .setBusyRuns(let member, let ids): nodes[member]?.busyRuns = ids
-        case .reopen(let id): return update(id) { $0.isSharded == true ? $0.reopened : nil }
+        case .reopen(let id): return reopen(id)
         case .resume(let id, let epoch, let record):
             return update(id) { [commandVersion] run in
                 let isCurrent = !run.isUnfinished && run.epoch == epoch && run.isSharded == true
@@ -302,6 +302,11 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         return run
     }
 
+    private mutating func reopen(_ id: String) -> ControlResult {
+        let keepsStop = commandVersion >= CommandVersion.amendments
+        return update(id) { $0.isSharded != true || keepsStop && $0.isStoppedByOperator ? nil : $0.reopened }
+    }
+
     private mutating func adopt(_ adopted: ControlRun, from member: MemberID) {
         var run = withConstraints(adopted)
         // The key keeps pointing to the run that the cluster has already returned for it.
@@ -316,6 +321,12 @@ package struct ControlMachine: Codable, Sendable, Equatable {
     }
 
     private mutating func record(_ report: ControlRun.Report, of known: ControlRun) -> ControlResult {
+        if let taken = report.amendments, taken != known.amendments ?? 0,
+            let restarted = known.restarted(version: commandVersion)
+        {
+            runs.put(restarted)
+            return .done
+        }
         var run = known
         // Only placement activates a run, and nothing reopens a cancelled one.
         guard report.phase != .active || run.phase == .active,
@@ -396,6 +407,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             run.phase = .active
             run.owner = member
             run.epoch = nextEpoch()
+            run.keepsSlot = nil
             runs.put(run)
             placement.record(run, on: member)
             hasFreeSlot = placement.hasFreeSlot

@@ -33,10 +33,24 @@ extension ControlRun {
         return run
     }
 
+    /// The run that starts again, because it was about to complete without its job's latest addition.
+    func restarted(version: UInt8) -> ControlRun? {
+        var run = changed(record, .keepsPhase, version: version)
+        run?.amendedJob = amendedJob
+        return run
+    }
+
     func changed(_ record: String, _ effect: Effect, version: UInt8) -> ControlRun? {
         guard cancellation == nil, isStopping != true else { return nil }
         var run = self
+        if effect == .amends {
+            run.amendedJob = record
+            run.amendments = (amendments ?? 0) + 1
+            return run
+        }
         run.record = record
+        run.amendedJob = nil
+        if phase == .active, version >= CommandVersion.amendments { run.keepsSlot = true }
         run.removedLetters = nil
         run.resumes = (resumes ?? 0) + 1
         if effect == .movesToShards {

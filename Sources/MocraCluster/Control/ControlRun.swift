@@ -59,6 +59,12 @@ package struct ControlRun: Codable, Sendable, Equatable {
     package var isReopened: Bool?
     /// How often an operator has resumed or changed a sharded run. A node that missed its end sees that.
     package var resumes: Int?
+    /// How often a sharded run's job has gained seeds or rules without a restart.
+    package var amendments: Int?
+    /// The job after the latest of these, which replaces the one in the coordinator's `record`.
+    package var amendedJob: String?
+    /// True while it waits for placement only because it was changed. It goes before all others.
+    package var keepsSlot: Bool?
     /// Dead letters deleted from its shards since its last report, which the record still counts.
     package var removedLetters: Int?
     /// Why the owner holds the run back. Such a run does not occupy a slot.
@@ -77,6 +83,7 @@ package struct ControlRun: Codable, Sendable, Equatable {
         let phase: Phase
         let epoch: FencingToken?
         let resumes: Int?
+        var amendments: Int?
     }
 
     /// What a change does, besides replacing the record.
@@ -85,6 +92,8 @@ package struct ControlRun: Codable, Sendable, Equatable {
         case keepsPhase
         case resumes
         case movesToShards
+        /// The run continues, and the command has its job in place of a record.
+        case amends
     }
 
     package struct Cancellation: Codable, Sendable, Equatable {
@@ -105,6 +114,8 @@ package struct ControlRun: Codable, Sendable, Equatable {
         package var waitsFor: String?
         package var record: String
         package var isKept: Bool?
+        /// How many amendments a completed sharded run had taken. If it lacks one, it starts again.
+        package var amendments: Int?
 
         package init(phase: Phase, hasStarted: Bool, waitsFor: String?, record: String) {
             self.phase = phase
@@ -127,7 +138,12 @@ package struct ControlRun: Codable, Sendable, Equatable {
         return report
     }
 
-    package var revision: Revision { Revision(phase: phase, epoch: epoch, resumes: resumes) }
+    package var revision: Revision {
+        Revision(phase: phase, epoch: epoch, resumes: resumes, amendments: amendments)
+    }
+
+    /// Whether only a resume may start it again.
+    package var isStoppedByOperator: Bool { isStopping == true || isKept == true }
 
     /// Whether it is queued or active.
     package var isUnfinished: Bool { phase == .queued || phase == .active }

@@ -52,7 +52,8 @@ package struct RunPlacementMachine {
         for key in run.affinity { bound[key] = member }
     }
 
-    /// Reorders runs of equal priority, so that accounts with fewer active runs go first.
+    /// Reorders runs of equal priority, so that accounts with fewer active runs go first. A run that a
+    /// change has interrupted precedes them all.
     ///
     /// - Parameter queued: Sorted by priority, then by age.
     func takingTurns(_ queued: [ControlRun]) -> [ControlRun] {
@@ -61,9 +62,10 @@ package struct RunPlacementMachine {
             counts[run.account, default: 0] += 1
             return counts[run.account, default: 0]
         }
-        return queued.indices.sorted { left, right in
+        let ordered = queued.indices.sorted { left, right in
             (queued[right].priority, turns[left], left) < (queued[left].priority, turns[right], right)
         }.map { queued[$0] }
+        return ordered.filter { $0.keepsSlot == true } + ordered.filter { $0.keepsSlot != true }
     }
 
     /// Holds back later runs with the same keys if the run's keys are on a node that cannot take it. A steady

@@ -6,10 +6,12 @@ internal import MocraFastPath
 /// Runs a job on a node with the code of `mocra crawl`.
 package struct CrawlJobCompiler: JobCompiler {
     /// What `StoredJob.plan` has. The plan names its block lists relative to the job's directory.
-    private struct Stored: Codable {
+    struct Stored: Codable {
         var version: Int = 1
         var plan: CrawlPlan
         var maxTime: String?
+        /// Those patterns of `plan.exclude` that engines read from a file, so that they can change.
+        var addedExclusions: [String]?
 
         init(_ job: CrawlJob) {
             plan = job.plan
@@ -61,12 +63,13 @@ package struct CrawlJobCompiler: JobCompiler {
     package func settings(of job: StoredJob, in place: JobPlace) -> (EngineConfiguration, maxTimeMs: Int?) {
         // No engine starts for a job that does not decode, because `register` throws.
         guard let stored = try? Stored(job) else { return (place.configuration, nil) }
-        var configuration = JobPolicy.apply(stored.plan, to: place.configuration).configuration
-        var plan = stored.plan
+        var plan = stored.planWithoutAddedExclusions(in: place)
+        var configuration = JobPolicy.apply(plan, to: place.configuration).configuration
         plan.changeLists { "\(place.lists)/\($0)" }
         configuration.frontier.blockLists += plan.blockLists.orEmpty
         configuration.frontier.includeLists += plan.includeLists.orEmpty
         configuration.frontier.excludeLists += plan.excludeLists.orEmpty
+        if let path = stored.exclusionsPath(in: place) { configuration.frontier.excludeLists.append(path) }
         // `accept` has checked the time.
         return (configuration, try? CrawlJob(maxTime: stored.maxTime).maxTimeMs())
     }
@@ -95,7 +98,9 @@ package struct CrawlJobCompiler: JobCompiler {
     }
 
     package func register(_ job: StoredJob, in place: JobPlace, with engine: Engine) throws {
-        let plan = try place.resolving(try Stored(job).plan)
+        let stored = try Stored(job)
+        try stored.writeExclusions(in: place)
+        let plan = try place.resolving(stored.plan)
         let files = try (plan.seedFiles ?? []).map { try SeedFile($0, directory: place.lists) }
         let ranks = try job.files.contains(Self.ranksName) ? Self.readRanks(in: place) : nil
         let movedRanks = try engine.useMovedCrawl(of: job, in: place)
@@ -218,19 +223,27 @@ package struct CrawlJobCompiler: JobCompiler {
         try StoreDirectory(place.lists).make()
         // Other members have copies under the earlier names.
         try Self.copyLists(of: &changes.plan, sources, suffix: "-\(UInt32.random(in: 0 ... .max))")
+        let seedFiles = try JobSeedFiles(directory: place.lists)
+            .adding(&list, of: &changes.plan, to: before.plan)
+        if place.keepsPatterns {
+            changes.plan.exclude.words = before.plan.exclude.words.adding(changes.plan.exclude.words)
+        }
         var job = changes.merged(over: CrawlJob(plan: before.plan))
         if place.keepsTimeLimit { job.maxTime = job.maxTime ?? before.maxTime }
-        // This node may not have copied the earlier lists yet.
-        let added = try changes.plan.openSeedFiles(adding: &list, in: place.lists).map(\.record)
-        let known = job.plan.seedFiles ?? []
-        if !added.isEmpty { job.plan.seedFiles = known + added.filter { !known.contains($0) } }
+        job.plan.seedFiles = seedFiles.isEmpty ? nil : seedFiles
+        for loss in job.losses(since: CrawlJob(plan: before.plan, maxTime: before.maxTime)) {
+            Terminal.printError(loss)
+        }
         if list.takeRanks() != nil { Terminal.printError("warning: the list's ranks are ignored") }
         if let wider = job.plan.wider(than: before.plan) {
             Terminal.printError("\(wider) brings back no URL that the run has skipped")
         }
         var changed = earlier
-        changed.plan = try Stored(job).encoded()
-        changed.files = earlier.files.adding(added.map(\.fileName) + changes.plan.watchedPaths)
+        changed.plan = try Stored(job, after: before).encoded()
+        let seedNames = seedFiles.map(\.fileName)
+        let merged = Set((before.plan.seedFiles ?? []).map(\.fileName)).subtracting(seedNames)
+        changed.files = earlier.files.filter { !merged.contains($0) }
+            .adding(seedNames + changes.plan.watchedPaths)
         if hasSeeds { changed.seedRevision = (earlier.seedRevision ?? 0) + 1 }
         return changed
     }

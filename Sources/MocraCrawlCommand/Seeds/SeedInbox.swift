@@ -119,16 +119,7 @@ extension CrawlState {
 
     private func copy(_ additions: [SeedInbox.Addition]) throws(StoreError) -> SeedFile.Record {
         let writer = try SeedFileWriter(directory: path)
-        for addition in additions {
-            let file = try addition.open()
-            // This checks the file against its digest.
-            try file.forEachLine { _ in }
-            var offset = 0
-            while case (let seeds, let end) = try file.read(at: offset, countMax: 1_000), !seeds.isEmpty {
-                for seed in seeds { try writer.append(seed) }
-                offset = end
-            }
-        }
+        for addition in additions { try writer.append(contentsOf: try addition.open()) }
         return try writer.finish().record
     }
 }

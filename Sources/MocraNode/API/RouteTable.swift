@@ -27,7 +27,7 @@ struct RouteTable: Sendable {
     /// The routes that clients call.
     var all: [APIRoute] {
         let widened = node.cluster.map { local.map(ClusterWideRoutes($0, node).widen) } ?? local
-        let routes = widened.map(AccountGuard(node: node).protect)
+        let routes = widened.map(AccountGuard(node: node).protect).map(RunSelector(node: node).resolving)
         let description = APIDescription.json(routes + [descriptionRoute([])])
         return routes + [descriptionRoute(description)]
     }

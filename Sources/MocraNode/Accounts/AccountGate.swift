@@ -51,30 +51,36 @@ final class AccountGate: Sendable {
         let id = order.id ?? Self.identifiers.next()
         order.id = id
         try await reserve(id.description, for: order.account, queuedMax: queuedMax, accountsMax: accountsMax)
-        defer {
-            state.withLock { state in
-                state.reserved[id.description] = nil
-                state.releases += 1
-            }
-        }
+        defer { release(id.description) }
         return try await dispatcher.dispatch(order)
     }
 
     /// Queues a run that has ended, and stores `change` to its record in the same step. In a cluster, an
     /// unsharded run resumes only through its own node.
     func resume(_ id: String, changing change: RunChange = { _ in }) async throws {
-        try await checkResuming(id)
-        guard let control else { return try await manager.resume(id, changing: change) }
-        try await control.resume(id, changing: change)
+        try await resuming(id) {
+            guard let control else { return try await manager.resume(id, changing: change) }
+            try await control.resume(id, changing: change)
+        }
     }
 
-    /// Throws if the run's account may retain no more data.
-    func checkResuming(_ id: String) async throws(APIError) {
+    /// Lets `body` queue a run again, within its account's limits on queued runs and retained data.
+    func resuming<Value>(_ id: String, _ body: () async throws -> Value) async throws -> Value {
         guard let account = await runIndex.account(of: id),
-            let most = manager.setup.configuration.limits.accounts.first(where: { $0.matches(account) })?
-                .retainedBytesMax
-        else { return }
-        try await checkRetainedBytes(of: account, most: most)
+            let limit = manager.setup.configuration.limits.accounts.first(where: { $0.matches(account) })
+        else { return try await body() }
+        if let most = limit.retainedBytesMax { try await checkRetainedBytes(of: account, most: most) }
+        guard let queuedMax = limit.queuedMax else { return try await body() }
+        try await reserve(id, for: account, queuedMax: queuedMax, accountsMax: nil)
+        defer { release(id) }
+        return try await body()
+    }
+
+    private func release(_ id: String) {
+        state.withLock { state in
+            state.reserved[id] = nil
+            state.releases += 1
+        }
     }
 
     /// Throws 403 if the account's retained runs have `most` bytes or more. A 429 would be retried, and a

@@ -7,6 +7,7 @@ final class RunIndex: Sendable {
     /// The part of a run's record that accounts need.
     struct Run: Sendable {
         let id: String
+        let name: String?
         let account: String
         let modules: [String]
         let state: RunRecord.State
@@ -14,6 +15,7 @@ final class RunIndex: Sendable {
 
         init(_ record: RunRecord) {
             id = record.id
+            name = record.name
             account = record.account
             modules = record.modules
             state = record.state
@@ -52,6 +54,23 @@ final class RunIndex: Sendable {
     func ids(in accounts: AccountScope) async throws(NodeError) -> [String] {
         guard client != nil else { return try await manager.allRuns(RunQuery(accounts: accounts)).map(\.id) }
         return await recentRuns(in: accounts).map(\.id)
+    }
+
+    /// The ids of these accounts' runs that have this name. Without any, those that begin with the text.
+    func ids(selectedBy text: String, in accounts: AccountScope) async throws(NodeError) -> [String] {
+        let prefix = text.lowercased()
+        guard client == nil else {
+            let runs = await recentRuns(in: accounts)
+            let named = runs.filter { $0.name == text }
+            return (named.isEmpty ? runs.filter { $0.id.hasPrefix(prefix) } : named).map(\.id)
+        }
+        // A node may retain millions of runs, so the archive's indexes narrow both searches.
+        let jobs = try await manager.allRuns(RunQuery(module: NodeJob.moduleName, accounts: accounts))
+        if case let named = jobs.filter({ $0.name == text }), !named.isEmpty { return named.map(\.id) }
+        guard prefix.allSatisfy({ $0.isHexDigit || $0 == "-" }), prefix.utf8.count < 36 else { return [] }
+        let last = prefix + "ffffffff-ffff-ffff-ffff-ffffffffffff".dropFirst(prefix.count)
+        return try await manager.runs(RunQuery(before: last, accounts: accounts), limit: 2).map(\.id)
+            .filter { $0.hasPrefix(prefix) }
     }
 
     /// The runs of these accounts that are not archived, in no particular order. A cluster archives none.

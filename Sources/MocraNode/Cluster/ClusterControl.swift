@@ -159,8 +159,11 @@ struct ClusterControl: RunDispatcher {
                 try await manager.change(id, change)
                 return try await waitForReport(after: run)
             }
+            let amends =
+                run.isSharded == true && run.phase == .active && supports(CommandVersion.amendments)
+                && NodeJob.isAddition(changed.job, to: record.job)
             // The command fails if the run has started or ended meanwhile.
-            if try await send(.change(run, to: changed, .keepsPhase)) == .done { return }
+            if try await send(.change(run, to: changed, amends ? .amends : .keepsPhase)) == .done { return }
             try await Task.sleep(for: .milliseconds(20))
         }
     }

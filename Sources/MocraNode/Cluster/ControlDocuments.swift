@@ -31,7 +31,7 @@ extension ControlRun {
         let configuration = manager.settings.resolve(setup.configuration, .init(record)).configuration
         politenessDelayMs = Int64(configuration.politeness.delayMs)
         if let limit = configuration.limits.accounts.first(where: { $0.matches(record.account) }) {
-            quotas["account \(limit.match) (limits.accounts)"] = limit.runsMax
+            quotas["account \(record.account) (limits.accounts)"] = limit.runsMax
         }
         phase = Phase(record.state)
         account = record.account
@@ -80,6 +80,12 @@ extension RunRecord {
             return nil
         }
         self = decoded
+        if let amended = run.amendedJob {
+            guard let job = try? NodeFiles.decoder.decode(StoredJob.self, from: Data(amended.utf8)) else {
+                return nil
+            }
+            self.job = job
+        }
         deadLetters = max(0, deadLetters - (run.removedLetters ?? 0))
         if run.isUnfinished, epoch != run.epoch || run.phase == .queued {
             state = .queued
@@ -117,7 +123,8 @@ extension ControlCommand {
 
     static func change(_ run: ControlRun, to record: RunRecord, _ effect: ControlRun.Effect) -> ControlCommand
     {
-        .change(run: run.id, from: run.revision, record: json(record), effect: effect)
+        let document = effect == .amends ? json(record.job) : json(record)
+        return .change(run: run.id, from: run.revision, record: document, effect: effect)
     }
 }
 

@@ -4,6 +4,7 @@ import HTTPTypes
 import Logging
 import MocraCluster
 import MocraEngine
+import MocraFastPath
 import MocraRaft
 import Synchronization
 
@@ -15,6 +16,8 @@ struct JobListKeeper: Sendable {
     /// Runs that have ended are many, and are looked at only once in this many rounds.
     private static let endedRounds: Int = 8
     private static let sweepRounds: Int = 2_400
+    /// How long the response to a change waits for a second copy of its lists.
+    private static let copyMs: Int = 20_000
 
     private let lists: JobLists
     private let cluster: ClusterMember?
@@ -65,12 +68,12 @@ struct JobListKeeper: Sendable {
                 complete = complete.filter { ids.contains($0.key) }
             }
             // Runs that wait for their lists come first.
-            for run in runs.filter({ complete[$0.id] != $0.record }).sorted(by: {
+            for run in runs.filter({ complete[$0.id] != Self.version(of: $0) }).sorted(by: {
                 $0.isUnfinished && !$1.isUnfinished
             }) {
                 do {
                     guard let record = RunRecord(run), try await copyFiles(of: record) else { continue }
-                    complete[run.id] = run.record
+                    complete[run.id] = Self.version(of: run)
                     failures[run.id] = nil
                 } catch {
                     guard failures.updateValue("\(error)", forKey: run.id) != "\(error)" else { continue }
@@ -83,6 +86,34 @@ struct JobListKeeper: Sendable {
             guard (try? await Task.sleep(for: Self.interval)) != nil else { return }
         }
     }
+
+    /// Waits until another live member has each file, so that they outlast this node's disk. False if that
+    /// takes too long.
+    func waitForCopies(of files: [String], in id: String) async -> Bool {
+        guard let cluster else { return true }
+        let deadline = LoopInstant.now().advanced(byMs: Self.copyMs)
+        for name in files {
+            var call = APICall(place: ["id": id, "name": name], caller: APICaller(name: "cluster"))
+            call.query["offset"] = "0"
+            while true {
+                let others = cluster.control.client.replica.read {
+                    $0.nodes.filter(\.value.isLive).map(\.key)
+                }
+                guard let member = others.filter({ $0 != cluster.raft.status.memberID }).randomElement()
+                else {
+                    return true
+                }
+                let replies = try? await cluster.peers.ask(.get, Self.pattern, call, of: [member])
+                if replies?.first?.answer?.status == 200 { break }
+                guard .now() < deadline, (try? await Task.sleep(for: .milliseconds(50))) != nil else {
+                    return false
+                }
+            }
+        }
+        return true
+    }
+
+    private static func version(of run: ControlRun) -> String { run.amendedJob ?? run.record }
 
     private func sweep() async {
         // A replica that is behind may not know a run.

@@ -20,7 +20,9 @@ struct JobMove {
             ended.shards == nil
         {
             do {
-                return try await move(try ended.resumed(change), toShards: count, control)
+                return try await node.gate.resuming(ended.id) {
+                    try await move(try ended.resumed(change), toShards: count, control)
+                }
             } catch StoreError.foreign(_, let reason) {
                 let cause = reason.replacing(
                     CrawlExport.remedy, with: "stop it again once they are delivered")
@@ -41,7 +43,6 @@ struct JobMove {
         if let reason = try obstacle(to: resumed, outputs, control) {
             throw StoreError.foreign(path: "", reason: reason)
         }
-        try await node.gate.checkResuming(run.id)
         var record = resumed
         record.shards = count
         record.job?.files.append(MovedCrawl.runFileName)

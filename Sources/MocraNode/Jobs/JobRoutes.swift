@@ -3,6 +3,7 @@ import HTTPTypes
 import MocraCluster
 import MocraEngine
 import MocraFastPath
+import Synchronization
 
 /// Takes the jobs of `mocra crawl`, and the lists that travel with them.
 struct JobRoutes: RouteGroup {
@@ -20,6 +21,8 @@ struct JobRoutes: RouteGroup {
     private struct Accepted: Encodable {
         let runId: String
         let warnings: [String]
+        /// Set if the change is only stored, until the run is resumed.
+        var isStopped: Bool?
     }
 
     static let resumePattern: String = "/jobs/{id}/resume"
@@ -28,8 +31,11 @@ struct JobRoutes: RouteGroup {
 
     private static let accepted: APISchema = .object([
         .init("run_id", .string), .init("warnings", .array(.string)),
+        .init("is_stopped", .boolean, isRequired: false),
     ])
-    private static let change: APISchema = .object([.init("job", .map(.anything), isRequired: false)])
+    private static let change: APISchema = .object([
+        .init("job", .map(.anything), isRequired: false), .init("keep_patterns", .boolean, isRequired: false),
+    ])
     private static let piece: APISchema = .object([
         .init("upload", .string, isRequired: false), .init("offset", .integer(nil), isRequired: false),
         .init("data", .string),
@@ -40,6 +46,8 @@ struct JobRoutes: RouteGroup {
     private static let uploader: BlockingPool = BlockingPool(name: "mocra-uploads", threadsMax: 1)
     /// Reading a large list takes a core for a minute.
     private static let readers: BlockingPool = BlockingPool(name: "mocra-jobs", threadsMax: 2)
+    /// The runs that are being changed through this node. Changes take turns, since they share file names.
+    private static let changing: Mutex<Set<String>> = Mutex([])
     private static let account: APIRoute.Parameter = .init(
         "account", .text(APIBody.textMax), "The account that the job belongs to.")
     private static let forbidden: (Int, String) = (403, "The key lacks the role `jobs`.")
@@ -131,13 +139,21 @@ struct JobRoutes: RouteGroup {
 
     private func change(_ call: APICall, resumes: Bool) async throws -> APIResponse {
         try Self.requireRole(of: call.caller)
+        let (id, file) = (try call.runID(), try call.body?.json("job"))
+        let keepsPatterns = try call.body?.flag("keep_patterns") == true
+        while !Self.changing.withLock({ $0.insert(id).inserted }) {
+            try await Task.sleep(for: .milliseconds(10))
+        }
+        defer { Self.changing.withLock { _ = $0.remove(id) } }
         let (record, earlier) = try await run(of: call)
-        let (id, file) = (record.id, try call.body?.json("job"))
         let continues = resumes && (record.state.isOver || file == nil)
         // A run that would refuse the change must get no lists.
         _ = try continues ? record.resumed { _ in } : record.changed { _ in }
         let (job, uploads, notes) = try await Self.readers.run {
-            try accept(Array((file ?? "{}").utf8), of: call.caller, for: record, keepsTimeLimit: !continues)
+            try accept(Array((file ?? "{}").utf8), of: call.caller, for: record) { place in
+                place.keepsTimeLimit = !continues
+                place.keepsPatterns = keepsPatterns
+            }
         }
         let replace: RunChange = { current in
             guard current.job == earlier else {
@@ -154,12 +170,18 @@ struct JobRoutes: RouteGroup {
             try await manager.change(id, replace)
         }
         await BlockingPool.disk.run { uploads.forEach(JobLists.remove) }
-        return try .json(Accepted(runId: id, warnings: warnings))
+        let newFiles = job.files.filter { !earlier.files.contains($0) }
+        if await !JobListKeeper(manager, cluster, node.runIndex).waitForCopies(of: newFiles, in: id) {
+            warnings.append("warning: no other node has copied the new lists yet")
+        }
+        let isStopped: Bool? = record.isKept && !continues ? true : nil
+        return try .json(Accepted(runId: id, warnings: warnings, isStopped: isStopped))
     }
 
     /// Checks a job file for a run. If the run has a job already, the file's options change that one.
     private func accept(
-        _ file: [UInt8], of caller: APICaller, for record: RunRecord, keepsTimeLimit: Bool = false
+        _ file: [UInt8], of caller: APICaller, for record: RunRecord,
+        adjusting adjust: (inout JobPlace) -> Void = { _ in }
     )
         throws -> (job: StoredJob, uploads: [String], warnings: [String])
     {
@@ -169,7 +191,7 @@ struct JobRoutes: RouteGroup {
             configuration.jobs.prefixes.removeAll { !$0.prefix { $0 != "?" }.contains("{account}") }
         }
         var place = NodeJob.place(of: record, manager.setup, configuration, manager.files)
-        place.keepsTimeLimit = keepsTimeLimit
+        adjust(&place)
         place.hasOlderMembers = cluster?.control.supports(CommandVersion.urlControls) == false
         do {
             return try compiler.accept(file, over: record.job, in: place)

@@ -40,6 +40,17 @@ package struct NodeJob: Sendable {
 
     var settings: (EngineConfiguration, maxTimeMs: Int?) { compiler.settings(of: job, in: place) }
 
+    /// Whether a running engine can take the difference between two jobs.
+    static func isAddition(_ job: StoredJob?, to earlier: StoredJob?) -> Bool {
+        guard let job, let earlier else { return false }
+        return compiler.callback?.isAddition(job, to: earlier) == true
+    }
+
+    /// What a later version of the job has gained. It blocks.
+    func additions(of later: StoredJob, reusing known: JobAdditions) throws -> JobAdditions {
+        try compiler.additions(of: later, since: job, reusing: known, in: place)
+    }
+
     /// Errors: one that makes the run wait, because the operator may restore a sink or a prefix.
     func outputs() throws -> JobOutputs {
         do {

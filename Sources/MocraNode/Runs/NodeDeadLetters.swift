@@ -90,7 +90,7 @@ struct NodeDeadLetters: Sendable {
         try await shards(of: run)?.context.checkNotPaused(run)
     }
 
-    /// Requeues dead letters of a run, each exactly once. A finished run resumes.
+    /// Requeues dead letters of a run, each exactly once. A finished run resumes, unless it was stopped.
     func requeue(_ ids: [UUIDv7], of run: String) async throws -> DeadLetterChange {
         if let shards = shards(of: run) {
             return try await shards.change(letters: ids, of: run, requeues: true)

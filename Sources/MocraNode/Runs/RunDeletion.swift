@@ -45,7 +45,8 @@ struct RunDeletion: Sendable {
         }
         var forPeers = call
         forPeers.query = [:]
-        try await check(id, forPeers, isForced: try RunRoutes.isForced(call))
+        try await check(
+            id, forPeers, isForced: try RunRoutes.isForced(call), isResumable: record.state != .cancelled)
         if let control = node.cluster?.control {
             try control.require(CommandVersion.steering, for: "deletions of runs")
             guard try await control.client.send(.erase(runs: [id])) == .done else {
@@ -60,7 +61,7 @@ struct RunDeletion: Sendable {
     }
 
     /// Every node must take part, because retention would remove the files of one that has missed it.
-    private func check(_ id: String, _ call: APICall, isForced: Bool) async throws {
+    private func check(_ id: String, _ call: APICall, isForced: Bool, isResumable: Bool) async throws {
         var all = [try await undelivered(of: id)]
         if let cluster = node.cluster {
             let replies = try await cluster.peers.ask(.delete, Self.pattern, call)
@@ -75,7 +76,9 @@ struct RunDeletion: Sendable {
         guard !lacking.isEmpty, !isForced else { return }
         throw APIError(
             409, "undelivered", "the outputs of run \(id) lack \(lacking.joined(separator: " and "))",
-            hint: "resume the run to deliver them, or give them up with --force")
+            hint: isResumable
+                ? "resume the run to deliver them, or give them up with --force"
+                : "a cancelled run cannot resume: wait for its last uploads, or give them up with --force")
     }
 
     private func undelivered(of id: String) async throws -> Remains {

@@ -43,6 +43,8 @@ actor RunManager: RunDispatcher {
     /// Pauses that were set on this node. The table also has the cluster's.
     private(set) var ownPauses: Set<PauseScope>
     private(set) var engines: [String: Engine] = [:]
+    /// For the engines of jobs, until a change makes them start again.
+    var followers: [String: JobFollower] = [:]
     private(set) var tasks: [String: Task<Void, Never>] = [:]
     /// The tasks that follow traced runs.
     private var tracings: [String: Task<Void, Never>] = [:]
@@ -353,7 +355,9 @@ actor RunManager: RunDispatcher {
     @inline(never) private func begin(_ engine: Engine, of record: RunRecord) {
         engines[record.id] = engine
         if record.isCancelling == true { factory.cancellingRuns.withLock { _ = $0.insert(record.id) } }
-        if isStopping || table.isToRest(record.id) { engine.stop() }
+        let rests = isStopping || table.isToRest(record.id)
+        if rests { engine.stop() }
+        followers[record.id] = rests ? nil : factory.job(of: record).map { JobFollower(JobAdditionCache($0)) }
         if table.runs[record.id]?.isCancelled == true { engine.cancelPermanently() }
         pulse.began(
             record, engine, key: record.id, isNew: record.starts <= 1, deadLetters: record.deadLetters)
@@ -379,6 +383,7 @@ actor RunManager: RunDispatcher {
         endedAt = .now()
         pulse.ended(record.id, progress)
         engines[record.id] = nil
+        followers[record.id] = nil
         await tracings.removeValue(forKey: record.id)?.value
         // Counted first, so that a client that sees the run end also sees its dead letters.
         let hasNone = record.starts == 1 && record.deadLetters == 0 && progress?.hasFailures == false

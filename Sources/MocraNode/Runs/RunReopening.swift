@@ -89,20 +89,29 @@ extension RunManager {
         log.about(record).info("run \(id) queued again")
     }
 
-    /// Gives a run another job. If it is running, its engine stops and starts again.
+    /// Gives a run another job. A running engine takes additions, and starts again after any other change.
     func change(_ id: String, _ change: RunChange) async throws {
         try RunRetention.recall([id], on: self)
         guard let record = try table.runs[id]?.changed(change) else { throw NodeError.noRun(id) }
+        if !NodeJob.isAddition(record.job, to: table.runs[id]?.job) { followers[id] = nil }
         table.change(id, job: record.job)
-        engines[id]?.stop()
+        if followers[id] == nil { engines[id]?.stop() }
         retention.recordChanged(id)
         grants?.recordChanged(id)
         try await records.write(record)
         log.about(record).info("run \(id) changed")
+        guard let follower = followers[id], let engine = engines[id], let job = record.job else { return }
+        let taken = follower.follow(job, number: follower.requested + 1, in: engine)
+        Task {
+            // Until the engine has taken the change, any end of it queues the run again.
+            guard await taken.value else { return engine.stop() }
+            if followers[id] === follower, table.runs[id]?.job == job { table.changeWasTaken(id) }
+        }
     }
 
     /// Passes the directory of a run that is not running to `body`. The run does not start meanwhile.
-    /// `body` returns whether it has added work. Set `goesOn` if it may add any. A cancelled run then throws.
+    /// `body` returns whether it has added work. Set `goesOn` if it may add any. A cancelled run then throws,
+    /// and one that an operator has stopped only stores the work.
     func withDirectory<Value: Sendable>(
         of id: String, goesOn: Bool, _ body: @Sendable (String) async throws -> (Value, hasMore: Bool)
     ) async throws -> Value {
@@ -114,19 +123,19 @@ extension RunManager {
         try hold(id)
         // The work may be stored even if `body` fails or the process ends. A run that resumes needlessly ends
         // at once, whereas work in a run that never resumes would be lost.
+        let mayResume = record.isStopped != true
         var hasMore = goesOn
         let result: Result<Value, any Error>
         do {
             record.state = .queued
-            record.isStopped = nil
-            if goesOn { try await records.write(record) }
+            if goesOn, mayResume { try await records.write(record) }
             let (value, more) = try await body(files.directory(of: id))
             (result, hasMore) = (.success(value), more)
             table.note(id, deadLetters: await factory.deadLetterCount(of: id))
         } catch {
             result = .failure(error)
         }
-        table.release(id, hasMore: hasMore)
+        table.release(id, hasMore: hasMore && mayResume)
         save(id)
         beginNext()
         await records.flush()
@@ -135,5 +144,15 @@ extension RunManager {
 
     private func hold(_ id: String) throws(NodeError) {
         guard table.hold(id) else { throw .state("run \(id) is starting or stopping: try again") }
+    }
+}
+
+extension NodeContext {
+    /// Whether an operator has stopped the run, so that new work waits for a resume.
+    func isStopped(_ id: String) async -> Bool {
+        if let known = try? cluster?.control.known(id), !known.run.isOnOneNode {
+            return known.record.isStopped == true
+        }
+        return (try? await manager.record(id))?.isStopped == true
     }
 }

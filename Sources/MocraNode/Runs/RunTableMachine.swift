@@ -81,6 +81,8 @@ struct RunTableMachine: Sendable {
     private var resting: Set<String> = []
     /// Running runs whose job has changed since their engines began. They are queued again.
     private var changed: Set<String> = []
+    /// The run whose engine has just ended for a change. It gets its slot back.
+    private var restarting: String?
     /// No run starts before this time, after an error of this machine.
     private var restsUntil: WallClockInstant?
     /// Until when each standing run that has failed waits, before it resumes.
@@ -202,13 +204,13 @@ struct RunTableMachine: Sendable {
             lacksStreamSlot
             ? nil : streamSlots.next(among: readyStreams(at: now, isHeldBack)).flatMap { runs[$0] }
         if first == nil, runningCount - streamSlots.running.count < limits.runningMax {
-            let (counts, locked) = (runningByLimit, heldLocks)
-            first = firstInTurn { record in
-                guard record.isStream != true, locked.isDisjoint(with: locks(of: record)) else {
-                    return false
-                }
-                return mayBegin(record, at: now, counts) && !isHeldBack(record)
+            let (changed, locked) = (restarting.take(), heldLocks)
+            func mayStart(_ record: RunRecord) -> Bool {
+                record.state == .queued && record.isStream != true && mayBegin(record, at: now)
+                    && locked.isDisjoint(with: locks(of: record)) && !isHeldBack(record)
             }
+            first = changed.flatMap { runs[$0] }.flatMap { mayStart($0) ? $0 : nil }
+            if first == nil { first = firstInTurn(where: mayStart) }
         }
         guard var next = first else { return nil }
         if next.isStream == true { streamSlots.began(next.id, at: now) }
@@ -226,10 +228,10 @@ struct RunTableMachine: Sendable {
     /// The queued standing runs that could start now, given a free slot.
     func readyStreams(at now: WallClockInstant, _ isHeldBack: (RunRecord) -> Bool) -> [String] {
         guard !standingIDs.isEmpty else { return [] }
-        let (counts, locked) = (runningByLimit, heldLocks)
+        let locked = heldLocks
         return queue.map(\.id).filter { id in
             guard let record = runs[id], record.isStream == true else { return false }
-            return locked.isDisjoint(with: locks(of: record)) && mayBegin(record, at: now, counts)
+            return locked.isDisjoint(with: locks(of: record)) && mayBegin(record, at: now)
                 && (record.isCancelling == true || !isHeldBack(record))
         }
     }
@@ -267,16 +269,6 @@ struct RunTableMachine: Sendable {
         return Set(running.flatMap { runs[$0].map(locks) ?? [] })
     }
 
-    /// The number of running runs under each account limit, by the limit's `match`.
-    private var runningByLimit: [String: Int] {
-        guard !limits.accounts.isEmpty else { return [:] }
-        var counts: [String: Int] = [:]
-        for record in running.compactMap({ runs[$0] }) {
-            if let limit = limits.limit(of: record.account) { counts[limit.match, default: 0] += 1 }
-        }
-        return counts
-    }
-
     /// The breaker, lock or account limit that keeps a run from starting, if any.
     func holdUp(of record: RunRecord, at now: WallClockInstant) -> String? {
         if let until = groupBreakers[Group(record)]?.letsPassAt(after: now, limits.breaker) {
@@ -290,19 +282,17 @@ struct RunTableMachine: Sendable {
             return "another run of module \(module) holds its lock"
         }
         guard let limit = limits.limit(of: record.account), let most = limit.runsMax,
-            runningByLimit[limit.match, default: 0] >= most
+            runningByAccount[record.account, default: 0] >= most
         else { return nil }
         return "the account is at its limit of concurrent runs (limits.accounts, \(limit.match))"
     }
 
-    private func mayBegin(
-        _ record: RunRecord, at now: WallClockInstant, _ running: [String: Int]
-    ) -> Bool {
+    private func mayBegin(_ record: RunRecord, at now: WallClockInstant) -> Bool {
         guard pause(of: record) == nil, !held.contains(record.id), standingRests[record.id] ?? now <= now,
             groupBreakers[Group(record)]?.mayBegin(at: now, limits.breaker) ?? true
         else { return false }
         guard let limit = limits.limit(of: record.account), let most = limit.runsMax else { return true }
-        return running[limit.match, default: 0] < most
+        return runningByAccount[record.account, default: 0] < most
     }
 
     /// When a backoff or a breaker next lets a queued run start; nil if that depends on an event.
@@ -355,7 +345,7 @@ struct RunTableMachine: Sendable {
     ) {
         defer {
             resting.remove(id)
-            changed.remove(id)
+            if changed.remove(id) != nil { restarting = id }
         }
         guard let record = record(of: id, after: end, figures, isStopping: isStopping, at: now) else {
             return
@@ -428,11 +418,14 @@ struct RunTableMachine: Sendable {
         if let record = runs[id], record.state == .queued { put(record.stopped(at: now)) }
     }
 
-    /// Replaces a run's job. If the run is running, the caller must stop its engine.
+    /// Replaces a run's job. If the run is running, the caller must stop its engine or pass the change on.
     mutating func change(_ id: String, job: StoredJob?) {
         runs[id]?.job = job
         if running.contains(id) { changed.insert(id) }
     }
+
+    /// The run's engine has taken its new job, and need not start again.
+    mutating func changeWasTaken(_ id: String) { changed.remove(id) }
 
     /// Pauses a scope. Returns the running runs that must stop.
     mutating func pause(_ scope: PauseScope) -> [String] {

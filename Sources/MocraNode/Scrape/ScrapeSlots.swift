@@ -5,8 +5,7 @@ import Synchronization
 final class ScrapeSlots: Sendable {
     private struct Entry {
         let isMap: Bool
-        /// The `match` of its account's limit.
-        let limit: String?
+        let account: String
         var engine: Engine?
     }
 
@@ -35,13 +34,12 @@ final class ScrapeSlots: Sendable {
             if isMap, state.entries.values.count(where: \.isMap) >= mapsMax {
                 throw busy("\(mapsMax) maps are in flight (crawler.task_concurrency)")
             }
-            if let limit, let most = limit.runsMax,
-                state.entries.values.count(where: { $0.limit == limit.match }) >= most
+            if let most = limit?.runsMax, state.entries.values.count(where: { $0.account == account }) >= most
             {
                 throw busy("\(most) scrapes of the account are in flight (limits.accounts, max_runs)")
             }
             state.lastSlot += 1
-            state.entries[state.lastSlot] = Entry(isMap: isMap, limit: limit?.match)
+            state.entries[state.lastSlot] = Entry(isMap: isMap, account: account)
             return state.lastSlot
         }
     }

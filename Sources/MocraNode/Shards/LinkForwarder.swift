@@ -74,7 +74,8 @@ final class LinkForwarder: Sendable {
         // Shuffled, so that the rows which do not fit are not always the same.
         for (outbox, shard) in routes.shuffled() where bytes < Self.requestBytes {
             // A store that cannot be read is closed, or fails its engine too.
-            guard let batch = try? outbox.take(for: shard) else { continue }
+            guard var batch = try? outbox.take(for: shard) else { continue }
+            batch.amendments = client.replica.read { [id = batch.run] in $0.runs[id]?.amendments } ?? 0
             taken.append((outbox, batch))
             bytes += batch.byteCount
         }

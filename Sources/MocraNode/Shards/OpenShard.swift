@@ -24,6 +24,8 @@ actor OpenShard {
         var end: PartEnd?
         /// `ControlRun.resumes`. An `end` or an engine from before the latest resume no longer applies.
         var resumes: Int?
+        /// `ControlRun.amendments` as of the latest tick, and how many the last engine had when it ended.
+        var amendments: (wanted: Int, taken: Int) = (0, 0)
         var problem: String?
         var changedModules: [String: Int]?
         /// The shards whose links are being committed.
@@ -33,6 +35,7 @@ actor OpenShard {
         var retryAt: LoopInstant = LoopInstant(nanoseconds: 0)
 
         var engine: Engine? { session?.value.engine }
+        var takenAmendments: Int { session?.value.follower?.taken ?? amendments.taken }
         var closes: Bool { shouldClose == true && holds == 0 }
     }
 
@@ -56,6 +59,8 @@ actor OpenShard {
     /// Each run's handed-over robots.txt state, held until its engine starts.
     private var robots: [String: RobotsHandover]
     private var parts: [String: Part] = [:]
+    /// The stopped runs whose rows are being changed without an engine.
+    private var editedRuns: Set<String> = []
     private var isClosing: Bool = false
 
     /// - Parameter idleSince: The time after which no earlier owner has sent a request.
@@ -136,8 +141,10 @@ actor OpenShard {
             ControlMachine.pause(of: run, among: paused) != nil || context.isPaused.load(ordering: .relaxed)
         // A run that is stopping fetches nothing, and delivers its items even during a pause.
         let isPaused = run.isStopping == true ? !part.closes : hasPause
+        part.amendments.wanted = run.amendments ?? 0
         if let session = part.session?.value {
             if isPaused { session.stop(.pause) }
+            session.follow(run)
             // An engine that has not resumed its work yet would leave its items undelivered.
             if part.closes || session.part.onlyDelivers, session.engine != nil,
                 session.output?.isRefetching != true
@@ -145,7 +152,7 @@ actor OpenShard {
                 session.stop(.close)
             }
         } else if !isPaused, !isClosing, lease.isValid, part.end == nil, !(part.closes && part.isClosed),
-            part.retryAt <= .now()
+            part.retryAt <= .now(), !editedRuns.contains(id)
         {
             start(run, &part)
         }
@@ -159,7 +166,7 @@ actor OpenShard {
         }
         // Only `include` sets the totals of a part that has never started.
         let isNew = part.starts == 0 && part.totals != nil
-        guard let plan = context.plan(of: run.id, { RunRecord(run) }),
+        guard let plan = context.plan(of: run.id, amendments: run.amendments, { RunRecord(run) }),
             let view = store.view(of: run.id, isNew: isNew)
         else {
             return postpone(run.id, "its record cannot be decoded: upgrade this node", &part)
@@ -199,6 +206,7 @@ actor OpenShard {
         idleSince = .now()
         guard var part = parts[id] else { return }
         defer { parts[id] = part }
+        part.amendments.taken = part.takenAmendments
         part.session = nil
         part.activity = session.part.activity
         part.deadLetterCount = nil
@@ -253,7 +261,9 @@ actor OpenShard {
     /// Returns whether the links are committed.
     func receive(_ batch: LinkBatch) async -> Bool {
         // A sender repeats its batch after a timeout, and a slow shard must not collect the copies.
+        // Links from new seeds wait until the engine has their hosts in its scope.
         guard let engine = engine(of: batch.run),
+            parts[batch.run]?.session?.value.follower?.scoped ?? 0 >= batch.amendments,
             parts[batch.run]?.senders.insert(batch.sender).inserted == true
         else { return false }
         defer { parts[batch.run]?.senders.remove(batch.sender) }
@@ -358,7 +368,9 @@ actor OpenShard {
             // An engine from before a change may still have a ceiling of the earlier limit.
             spending: part.session?.value.resumes == part.resumes ? part.session?.value.part.spending : nil,
             end: part.end ?? refusal.map { PartEnd(state: .failed, reason: "shard \(index): \($0)") },
-            problem: part.problem ?? part.refusals.values.min() ?? pause, changedModules: part.changedModules,
+            problem: part.problem ?? part.refusals.values.min() ?? pause ?? part.session?.value.missingLists,
+            amendments: part.takenAmendments > 0 ? part.takenAmendments : nil,
+            changedModules: part.changedModules,
             blockDigest: part.session?.value.part.blockDigest,
             sweepResult: poll.sweep.flatMap { part.engine?.sweep($0) },
             interruptedWriters: interrupted.isEmpty ? nil : interrupted)
@@ -369,7 +381,7 @@ actor OpenShard {
         let all = writers.interruptions(of: id).map(\.writer).filter { $0.disk != context.disk }
         guard !all.isEmpty, let view = store.view(of: id),
             let run = context.client.replica.read({ $0.runs[id] }), run.recordsOutputPages,
-            let record = context.plan(of: id, { RunRecord(run) })?.record
+            let record = context.plan(of: id, amendments: run.amendments, { RunRecord(run) })?.record
         else { return all }
         let hasLocalFiles = context.hasLocalFiles(record)
         return all.flatMap { writer in
@@ -402,12 +414,15 @@ actor OpenShard {
     /// closed at the coordinator's request.
     private func observe(_ part: Part) -> PartObservation {
         let session = part.session?.value
+        // Before the activity, because seeds count as work before they count as taken.
+        let isCurrent = part.takenAmendments >= part.amendments.wanted
         let activity = session == nil ? part.activity : session?.part.activity
         let isReliable =
             session.map { $0.stop == nil || $0.stop == .close } ?? (part.isClosed && part.shouldClose == true)
         return PartObservation(
             version: .init(epoch: epoch, starts: part.starts, arrivals: activity?.arrivals ?? 0),
-            isIdle: isReliable && part.holds == 0 && activity?.isIdle == true, isClosed: part.isClosed)
+            isIdle: isReliable && part.holds == 0 && isCurrent && activity?.isIdle == true,
+            isClosed: part.isClosed)
     }
 
     // MARK: Operators' changes
@@ -421,9 +436,12 @@ actor OpenShard {
 
     /// Lets `change` add work through the run's engine. A run that has ended, or is ending, is reopened.
     ///
-    /// - Parameter change: Returns nil if the engine has stopped meanwhile.
+    /// - Parameters:
+    ///   - change: Returns nil if the engine has stopped meanwhile.
+    ///   - ifStopped: Stores the work instead, if an operator has stopped the run.
     func addWork<Value: Sendable>(
-        to id: String, _ change: @Sendable (Engine) async throws -> Value?
+        to id: String, _ change: @Sendable (Engine) async throws -> Value?,
+        ifStopped: @Sendable (StoredRun) async throws -> Value
     ) async throws -> Value {
         try await context.checkNotPaused(id)
         guard let run = context.client.replica.read({ $0.runs[id] }), store.contains(run: id) else {
@@ -432,15 +450,52 @@ actor OpenShard {
         guard run.cancellation == nil, RunRecord(run)?.state != .cancelled else {
             throw NodeError.state("run \(id) was cancelled and cannot be resumed")
         }
+        // The run may have just been stopped through another node.
+        try await context.client.raft.readBarrier()
+        if !isStopped(id), let value = try await addWork(toLive: run, change) { return value }
+        return try await edit(stopped: id, ifStopped)
+    }
+
+    private func isStopped(_ id: String) -> Bool {
+        context.client.replica.read { $0.runs[id]?.isStoppedByOperator } == true
+    }
+
+    /// Changes the rows of a stopped run, once its engine has ended. No engine starts meanwhile.
+    private func edit<Value: Sendable>(
+        stopped id: String, _ body: @Sendable (StoredRun) async throws -> Value
+    )
+        async throws -> Value
+    {
+        let deadline = LoopInstant.now().advanced(byMs: Self.startMs)
+        while context.client.replica.read({ $0.runs[id]?.isKept }) != true || parts[id]?.session != nil
+            || !editedRuns.insert(id).inserted
+        {
+            preconditionIsolated()
+            guard .now() < deadline, isStopped(id) else {
+                throw NodeError.state("run \(id) is stopping or resuming: try again")
+            }
+            try await Task.sleep(for: .milliseconds(20))
+        }
+        defer { editedRuns.remove(id) }
+        guard let value = try await reading(id, body) else { throw NodeError.noRun(id) }
+        return value
+    }
+
+    /// Nil if the run has been stopped meanwhile.
+    private func addWork<Value: Sendable>(
+        toLive run: ControlRun, _ change: @Sendable (Engine) async throws -> Value?
+    ) async throws -> Value? {
+        let id = run.id
         parts[id, default: Part()].holds += 1
         defer { parts[id]?.holds -= 1 }
-        if try await mayBeEnding(run) {
+        if try await mayBeEnding(run), !isStopped(id) {
             try await context.client.send(.reopen(run: id))
             parts[id]?.end = nil
         }
         let deadline = LoopInstant.now().advanced(byMs: Self.startMs)
         while .now() < deadline, !isClosing {
             preconditionIsolated()
+            if isStopped(id) { return nil }
             align(id)
             if let engine = parts[id]?.engine, let value = try await change(engine) { return value }
             try await Task.sleep(for: .milliseconds(20))

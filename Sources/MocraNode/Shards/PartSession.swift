@@ -31,6 +31,8 @@ final class PartSession: Sendable {
     let output: PartOutput?
     /// `ControlRun.resumes` at its start.
     let resumes: Int?
+    /// Nil unless the run has a job.
+    let follower: JobFollower?
     private let plan: SharedRunPlan
     private let context: ShardContext
     /// As `HistoryOptions.lostUntilMs`.
@@ -38,6 +40,8 @@ final class PartSession: Sendable {
     /// Names this engine in the node's metrics.
     private let key: String
     private let state: Mutex<(engine: Engine?, stop: Stop?)> = Mutex((nil, nil))
+    /// Since when the engine has waited for this node's copy of an addition's lists.
+    private let lacksListsSince: Mutex<LoopInstant?> = Mutex(nil)
     private let uploading: Mutex<[any UploadingSink]> = Mutex([])
 
     init(
@@ -50,6 +54,9 @@ final class PartSession: Sendable {
         self.part = part
         self.context = context
         self.lostUntilMs = lostUntilMs
+        follower = plan.additions.map {
+            JobFollower($0, startingAt: plan.amendments, queuesSeeds: part.shards.isHome)
+        }
         key = NodePulse.key(ofPart: "\(part.shards.own)-\(UInt64.random(in: 0...UInt64.max))", in: part.run)
     }
 
@@ -63,6 +70,26 @@ final class PartSession: Sendable {
     var totals: PartTotals? {
         guard let run = context.manager.pulse.sample(key), run.progress.elapsedMs > 0 else { return nil }
         return totals(RunFigures(run), deadLetters: run.deadLetters)
+    }
+
+    /// Set if a copy takes unusually long.
+    var missingLists: String? {
+        guard let since = lacksListsSince.withLock({ $0 }), since.milliseconds(to: .now()) > 5_000 else {
+            return nil
+        }
+        return "this node has no copy of the job's new lists yet"
+    }
+
+    /// Passes the engine what its job has gained. If that fails, the next engine starts with the whole job.
+    func follow(_ run: ControlRun) {
+        guard let follower, let number = run.amendments, number > follower.requested, let engine,
+            let record = RunRecord(run), let job = record.job
+        else { return }
+        let hasLists = JobLists(context.manager.files).missingFiles(of: record).isEmpty
+        lacksListsSince.withLock { $0 = hasLists ? nil : $0 ?? .now() }
+        guard hasLists else { return }
+        let taken = follower.follow(job, number: number, in: engine)
+        Task { if await !taken.value { stop(.pause) } }
     }
 
     func stop(_ reason: Stop) {

@@ -64,6 +64,7 @@ private struct Remarks: Codable, Equatable {
     var storedLetters: Int?
     var end: PartEnd?
     var problem: String?
+    var amendments: Int?
     var changedModules: [String: Int]?
     var blockDigest: UInt64?
     var notices: [String] = []
@@ -113,6 +114,7 @@ extension RowWriter {
         optional(part.totals) { $0.totals($1) }
         let remarks = Remarks(
             storedLetters: part.storedLetters, end: part.end, problem: part.problem,
+            amendments: part.amendments,
             changedModules: part.changedModules, blockDigest: part.blockDigest,
             notices: part.totals?.figures.notices ?? [],
             warnings: part.totals?.figures.warnings, changes: part.totals?.figures.changes,
@@ -173,6 +175,7 @@ extension RowReader {
         let remarks = try JSONDecoder().decode(Remarks.self, from: Data(json))
         (part.storedLetters, part.end) = (remarks.storedLetters, remarks.end)
         (part.problem, part.changedModules) = (remarks.problem, remarks.changedModules)
+        part.amendments = remarks.amendments
         part.blockDigest = remarks.blockDigest
         part.totals?.figures.notices = remarks.notices
         part.totals?.figures.warnings = remarks.warnings

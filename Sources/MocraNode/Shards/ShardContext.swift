@@ -150,11 +150,17 @@ final class ShardContext: Sendable {
     func takeChangedHosts() -> Set<String> { changedHosts.withLock { exchange(&$0, with: []) } }
 
     /// Returns the run's plan, creating it from `record` at first use. Nil if `record` then returns nil.
-    func plan(of run: String, _ record: () -> RunRecord?) -> SharedRunPlan? {
+    ///
+    /// - Parameter amendments: As of `record`. A plan with fewer is replaced.
+    func plan(of run: String, amendments: Int? = nil, _ record: () -> RunRecord?) -> SharedRunPlan? {
         let resumes = client.replica.read { $0.runs[run]?.resumes }
         return plans.withLock { all in
-            if let known = all[run], known.resumes == resumes { return known.plan }
-            all[run] = record().map { (resumes, SharedRunPlan($0)) }
+            if let known = all[run], known.resumes == resumes, known.plan.amendments >= amendments ?? 0 {
+                return known.plan
+            }
+            all[run] = record().map {
+                (resumes, SharedRunPlan($0, amendments: amendments ?? 0, manager.factory))
+            }
             return all[run]?.plan
         }
     }

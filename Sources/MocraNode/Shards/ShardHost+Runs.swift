@@ -57,6 +57,8 @@ extension ShardHost {
         return try await home.addWork(to: id) { engine in
             if await engine.decide(number, decision) { return true }
             return try await isWaiting() ? nil : false
+        } ifStopped: { run in
+            try await !run.decide([number], decision).isEmpty
         }
     }
 
@@ -78,6 +80,8 @@ extension ShardHost {
             part.urls = urls
             let result = try await shard.addWork(to: id) { [part] engine -> AddedURLs?? in
                 .some(try await engine.add(part))
+            } ifStopped: { _ in
+                throw NodeError.stopped(id)
             }
             guard let added = result else { return nil }
             total.queued += added.queued
@@ -117,7 +121,13 @@ extension ShardHost {
             }
             guard let own, !own.isEmpty else { continue }
             if requeues {
-                done += try await shard.addWork(to: id) { try await $0.requeue(own) }.done
+                let (requeued, isStored) = try await shard.addWork(to: id) { engine in
+                    try await engine.requeue(own).map { ($0.done, false) }
+                } ifStopped: { run in
+                    (try await run.requeue(own).done, true)
+                }
+                done += requeued
+                if isStored { unreported += requeued.count }
             } else if let change = try await shard.engines[id]?.removeDeadLetters(own) {
                 done += change.done
             } else {
@@ -139,6 +149,10 @@ extension ShardHost {
         (change.done, change.gone) = (done, ids.filter { !found.contains($0) })
         return change
     }
+}
+
+extension NodeError {
+    static func stopped(_ id: String) -> NodeError { .state("run \(id) is stopped: resume it first") }
 }
 
 extension OpenShard {

@@ -39,6 +39,8 @@ struct ShardReport: Codable, Sendable {
         var spending: RunPart.Spending?
         var end: PartEnd?
         var problem: String?
+        /// How many of `ControlRun.amendments` its latest engine has taken. Nil for none.
+        var amendments: Int?
         /// The modules that its engine has in another form than the run began with, and their versions.
         var changedModules: [String: Int]?
         /// `RunPart.blockDigest` of its running engine.

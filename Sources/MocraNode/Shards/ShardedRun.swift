@@ -32,6 +32,8 @@ struct ShardedRun {
     private var rounds: Int = 0
     private var totalledAt: LoopInstant?
     private var end: PartEnd?
+    /// How many additions to the job the home shard, which queues their seeds, has taken.
+    private var takenAmendments: Int = 0
     private var cancelledAt: LoopInstant?
     private let startedAt: LoopInstant = .now()
     private var polledAt: LoopInstant = .now()
@@ -99,6 +101,7 @@ struct ShardedRun {
         record.isInPostProcess = nil
         record.markEnded(at: .now())
         guard await insist(on: ControlRun.Phase(end.state)) else { return }
+        guard context.client.replica.read({ $0.runs[id]?.isUnfinished }) != true else { return }
         if end.state == .failed { context.runCounts.runFailed() }
         let figures = record.figures
         let reason = end.reason.map { " (\($0))" } ?? ""
@@ -184,6 +187,7 @@ struct ShardedRun {
         if maxTimeMs != nil, record.state == .running { record.usedMs = (record.usedMs ?? 0) + roundMs }
         if wantsTotals { addTotals(of: reports) }
         let parts = reports.map { $0.isOpen ? $0.part : nil }
+        takenAmendments = parts[ShardMap.home(ofRun: id, count: context.count)]?.amendments ?? 0
         missingOutput.observe(parts)
         await missingOutput.check(isFinal: false, of: id, context)
         update(from: reports)
@@ -204,7 +208,9 @@ struct ShardedRun {
                 record.figures.notices.append("unfinished tasks without a result: \(HumanText.count(left))")
             }
             if let missing = reports.first(where: { !$0.isOpen })?.shard {
-                record.figures.notices.append("shard \(missing) was unavailable: the figures may be too low")
+                record.figures.notices.append(
+                    "shard \(missing) was unavailable: the figures may be too low, and the outputs may lack"
+                        + " its last items")
             }
             return true
         }
@@ -279,7 +285,12 @@ struct ShardedRun {
     /// Returns whether the control state has decided on the report.
     @discardableResult
     private func report(_ phase: ControlRun.Phase) async -> Bool {
-        let report = ControlRun.Report(record, phase: phase, waitsFor: nil)
+        var report = ControlRun.Report(record, phase: phase, waitsFor: nil)
+        if record.state == .completed,
+            context.client.replica.read(\.commandVersion) >= CommandVersion.amendments
+        {
+            report.amendments = takenAmendments
+        }
         // The caller reports again.
         return
             (try? await context.client.send(

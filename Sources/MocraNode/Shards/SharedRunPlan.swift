@@ -9,10 +9,18 @@ import Synchronization
 final class SharedRunPlan: Sendable {
     /// As of the first shard's start. Its state and figures are not current.
     let record: RunRecord
+    /// `ControlRun.amendments` as of `record`.
+    let amendments: Int
+    /// What its job has gained since. Nil without a job.
+    let additions: JobAdditionCache?
     let preparation: RunPreparation = RunPreparation()
     private let template: Mutex<(revision: EngineFactory.Revision, engine: Engine)?> = Mutex(nil)
 
-    init(_ record: RunRecord) { self.record = record }
+    init(_ record: RunRecord, amendments: Int, _ factory: EngineFactory) {
+        self.record = record
+        self.amendments = amendments
+        additions = factory.job(of: record).map(JobAdditionCache.init)
+    }
 
     /// Returns an engine for one shard, copied from a template that already has the run's task, so its
     /// options must have none. The template is rebuilt after a reload or a change of the run's settings.

@@ -44,10 +44,7 @@ struct JobSender {
 
     /// Changes a run by the job's options. Without any, the run stays as it is.
     private func resume(_ run: String) async throws -> String {
-        guard let id = UUIDv7(run)?.description else {
-            let flag = submission.onlyChanges ? "--run" : "--attach"
-            throw ExitError(ExitError.wrongUse, "\(flag): \(run.debugDescription) is not the id of a run")
-        }
+        let id = try await address.runID(of: run)
         guard submission.hasOptions else { return id }
         let uploads = try await uploadLists(to: "/jobs/\(id)/uploads")
         let path = "/jobs/\(id)/" + (submission.onlyChanges ? "change" : "resume")

@@ -35,9 +35,13 @@ class Fleet:
         self.nodes = self.cluster.start().nodes
         if shards:
             wait_balanced(self.cluster)
-        version = config.get("raft", {}).get("max_command_version", 7)
+
+        def has_newest_version(node):
+            status = node.status()
+            return {member["command_version"] for member in status["nodes"]} == {status["command_version"]}
+
         for node in self.nodes:
-            wait_until("the command version", lambda node=node: node.status()["command_version"] >= version)
+            wait_until("the command version", lambda node=node: has_newest_version(node))
             wait_until("a ready node", lambda node=node: node.get("/ready"))
 
     def flags(self, key=JOBS_KEY, node=None):

@@ -19,6 +19,9 @@ package struct LinkBatch: Sendable, Equatable {
     /// Rows name steps by number, so both shards must number them alike.
     let steps: UInt64
     var rows: [Row] = []
+    /// How many additions to the run's job the sender knew of. If it knew of any, the number follows the
+    /// run's id after a space.
+    package var amendments: Int = 0
 
     package var byteCount: Int { rows.reduce(0) { $0 + $1.value.count } }
     package var linkCount: Int { rows.reduce(0) { $0 + $1.count } }
@@ -26,7 +29,7 @@ package struct LinkBatch: Sendable, Equatable {
     package static func encode(_ batches: [LinkBatch]) -> [UInt8] {
         var writer = RowWriter(capacity: batches.reduce(0) { $0 + $1.byteCount + 128 })
         for batch in batches {
-            writer.text(batch.run)
+            writer.text(batch.amendments == 0 ? batch.run : "\(batch.run) \(batch.amendments)")
             writer.number(batch.sender)
             writer.number(batch.receiver)
             writer.sortable(batch.steps)
@@ -46,9 +49,11 @@ package struct LinkBatch: Sendable, Equatable {
         var batches: [LinkBatch] = []
         do throws(RowError) {
             while !reader.isAtEnd {
+                let words = try reader.text().split(separator: " ")
                 var batch = LinkBatch(
-                    run: try reader.text(), sender: try reader.count(), receiver: try reader.count(),
+                    run: String(words.first ?? ""), sender: try reader.count(), receiver: try reader.count(),
                     steps: try reader.sortable64())
+                batch.amendments = words.dropFirst().first.flatMap { Int($0) } ?? 0
                 for _ in 0..<(try reader.count()) {
                     batch.rows.append(
                         Row(

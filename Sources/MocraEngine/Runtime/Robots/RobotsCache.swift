@@ -17,8 +17,14 @@ final class RobotsCache: Sendable {
         private let settings: LoopPool.Settings
         private let proxyPool: Int?
         private let isSigned: Bool
+        private let run: RunIdentifier?
 
-        init(_ settings: LoopPool.Settings, proxyPool: ProxyPool?, isSigned: Bool = false) {
+        /// - Parameter run: Set for a run whose archive needs the responses. Only its own engines share them.
+        init(
+            _ settings: LoopPool.Settings, proxyPool: ProxyPool?, isSigned: Bool = false,
+            onlyFor run: RunIdentifier? = nil
+        ) {
+            self.run = run
             (self.settings, self.isSigned) = (settings, isSigned)
             self.proxyPool = proxyPool?.id
         }
@@ -28,11 +34,13 @@ final class RobotsCache: Sendable {
         static func == (left: Scope, right: Scope) -> Bool {
             left === right
                 || (left.proxyPool == right.proxyPool && left.isSigned == right.isSigned
+                    && left.run == right.run
                     && left.settings == right.settings)
         }
 
         func hash(into hasher: inout Hasher) {
             hasher.combine(proxyPool)
+            hasher.combine(run)
             hasher.combine(settings.fetch.userAgent)
         }
     }

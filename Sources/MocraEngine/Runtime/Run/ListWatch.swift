@@ -12,7 +12,7 @@ final class ListWatch: Sendable {
     }
 
     func start(_ lanes: [CrawlLane], _ context: RunContext) {
-        let (plan, storage) = (plan, context.storage)
+        let (plan, storage, all) = (plan, context.storage, context.blockLists)
         @Sendable func record() { storage.putMeta(FilledLists.key, FilledLists(plan).row, host: "") }
         record()
         let watch = Task.detached {
@@ -26,7 +26,7 @@ final class ListWatch: Sendable {
                 if let blocks, case let latest = blocks.version, latest != blocksVersion {
                     blocksVersion = latest
                     record()
-                    for lane in lanes { lane.post(.blockLists(blocks.current)) }
+                    all.send(to: lanes)
                 }
                 if case let latest = patterns.reduce(0, { $0 + $1.version }), latest != patternsVersion {
                     patternsVersion = latest

@@ -15,6 +15,7 @@ final class RunContext: Sendable {
     // What is fetched, and when.
     let seeds: RunSeeds
     let urlRules: URLRules
+    let blockLists: RunBlockLists
     let budgets: RunBudgets
     let limits: RunLimits
     let politeness: RunPoliteness
@@ -54,13 +55,14 @@ final class RunContext: Sendable {
         account = options.history.account
         steps = StepNumbering(modules, stored: state?.opening.modules)
         seeds = RunSeeds(modules)
+        blockLists = RunBlockLists(plan.blockLists)
         // A page counts only once it has ended, so those that the last process left in flight are not
         // charged.
         let budget = frontier.maxPages.map { lifeCycle.pageBudget(limit: $0, used: state?.fetched ?? 0) }
         budgets = RunBudgets(
             pagesMax: budget?.own,
             bytesMax: frontier.maxBytes.map { $0 - (state?.opening.counts.receivedBytes ?? 0) })
-        let robots = Self.robotsCache(plan, options, plan.recordsResponses ? nil : loops)
+        let robots = Self.robotsCache(plan, options, loops, run: run)
         let politeness = RunPoliteness(configuration, modules, options, robotsCache: robots, state: state)
         self.politeness = politeness
         let defaultOverrides = ListRetries.overrides(modules, configuration)
@@ -97,7 +99,9 @@ final class RunContext: Sendable {
 
     /// The shared runtime's robots.txt cache, for requests that are sent the way this run sends them. A run
     /// without one needs a cache only for the files that redirects lead to.
-    private static func robotsCache(_ plan: RunPlan, _ options: RunOptions, _ loops: PooledDownloader?)
+    private static func robotsCache(
+        _ plan: RunPlan, _ options: RunOptions, _ loops: PooledDownloader?, run: RunIdentifier
+    )
         -> RobotsCache.Client
     {
         guard let cache = options.runtime?.robots, let loops else {
@@ -106,9 +110,10 @@ final class RunContext: Sendable {
                 cache: RobotsCache(bytesMax: 8 << 20), scope: .init(settings, proxyPool: nil))
         }
         let isSigned = plan.configuration.identity.applies(to: options.history.account)
-        let client = RobotsCache.Client(
-            cache: cache,
-            scope: .init(loops.settings, proxyPool: plan.fetchRouter.proxies(of: nil), isSigned: isSigned))
+        let scope = RobotsCache.Scope(
+            loops.settings, proxyPool: plan.fetchRouter.proxies(of: nil), isSigned: isSigned,
+            onlyFor: plan.recordsResponses ? run : nil)
+        let client = RobotsCache.Client(cache: cache, scope: scope)
         options.lifeCycle.inheritedRobots?.add(to: client)
         return client
     }

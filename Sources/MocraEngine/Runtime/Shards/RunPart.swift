@@ -63,7 +63,7 @@ package final class RunPart: Sendable {
         let outbox: ShardOutbox
         let allowance: PageAllowance?
         let bytesMax: Int?
-        let blockLists: BlockLists?
+        let blockLists: RunBlockLists
     }
 
     package let shards: ShardMap
@@ -121,7 +121,7 @@ package final class RunPart: Sendable {
     }
 
     /// Identifies the entries of its block lists. Nil without any list, and as long as `spending` is nil.
-    package var blockDigest: UInt64? { live.withLock { $0 }?.blockLists?.digest }
+    package var blockDigest: UInt64? { live.withLock { $0 }?.blockLists.digest }
 
     /// From now on, an idle engine has one unit of outstanding work: the hold of its start.
     func resumed(_ context: RunContext, _ outbox: ShardOutbox, bytesMax: Int?) {
@@ -129,7 +129,7 @@ package final class RunPart: Sendable {
             coordinator: context.coordinator, budgets: context.budgets, outbox: outbox,
             allowance: context.shard.allowance,
             bytesMax: bytesMax,
-            blockLists: context.plan.blockLists)
+            blockLists: context.blockLists)
         live.withLock { $0 = state }
     }
 }

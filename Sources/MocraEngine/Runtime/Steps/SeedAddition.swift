@@ -7,15 +7,22 @@ struct SeedAddition {
 
     private var isEnding: Bool { context.coordinator.stopCause != nil || context.coordinator.hasEnded }
 
-    /// As `Engine.add(_:indexes:)`.
-    func add(_ file: SeedFile, indexes: [SeedIndex]) async throws -> Bool {
-        guard let durable = context.durable, let scope = context.urlRules.seedScope,
-            let hold = RunHold(fromOutside: context.coordinator)
-        else { return false }
-        defer { hold.release() }
+    /// Replaces the indexes of the run's added seeds. False if its scope cannot grow.
+    static func extendScope(by indexes: [SeedIndex], _ context: RunContext) -> Bool {
+        guard let scope = context.urlRules.seedScope else { return false }
         // Credentials come first, since a link may lead to a seed as soon as its host is in scope.
         context.seeds.added.replace(with: indexes)
         scope.added.replace(with: indexes)
+        return true
+    }
+
+    /// As `Engine.add(_:indexes:)`.
+    func add(_ file: SeedFile, indexes: [SeedIndex]?) async throws -> Bool {
+        guard let durable = context.durable, let hold = RunHold(fromOutside: context.coordinator) else {
+            return false
+        }
+        defer { hold.release() }
+        if let indexes, !Self.extendScope(by: indexes, context) { return false }
         var offset = 0
         while !isEnding {
             guard !context.storage.isPaused else {

@@ -68,6 +68,13 @@ struct DeadLetterRoutes: RouteGroup {
         var gone: Int
         /// The number that will be requeued later, at the requested rate.
         var scheduled: Int?
+        /// The runs that keep their requeued URLs until they are resumed. Nil if there is none.
+        var stoppedRuns: [String]?
+    }
+
+    private struct SingleChange: Encodable {
+        let done: Bool = true
+        var stoppedRuns: [String]?
     }
 
     private static let letter: APISchema = .object([
@@ -83,6 +90,10 @@ struct DeadLetterRoutes: RouteGroup {
     private static let change: APISchema = .object([
         .init("done", .integer(nil)), .init("gone", .integer(nil)),
         .init("scheduled", .integer(nil), isRequired: false),
+        .init("stopped_runs", .array(.string), isRequired: false),
+    ])
+    private static let singleChange: APISchema = .object([
+        .init("done", .boolean), .init("stopped_runs", .array(.string), isRequired: false),
     ])
 
     /// The largest integer that a JSON double holds exactly. Units: milliseconds since 1970.
@@ -115,7 +126,7 @@ struct DeadLetterRoutes: RouteGroup {
                 others: [
                     (409, "The dead letter is unknown, or was already requeued or deleted."), Self.noBroker,
                 ],
-                answers: (200, .done),
+                answers: (200, Self.singleChange),
                 handle: { try await one($0, requeues: true) }),
             APIRoute(
                 method: .delete, pattern: "/dlq/messages/{id}", access: .write, scope: .accounts,
@@ -242,16 +253,24 @@ struct DeadLetterRoutes: RouteGroup {
         guard let id = UUIDv7(call.place["id"] ?? "") else { throw gone }
         let letters = letters(call)
         var isDone = false
+        var result = SingleChange()
         if let run = try await letters.find(id)?.run {
             let change = try await requeues ? letters.requeue([id], of: run) : letters.remove([id], of: run)
             isDone = change.done.contains(id)
+            if requeues { result.stoppedRuns = await stopped(among: [run]) }
         } else if let shared = await taskLetters(call), await shared.has(id, of: call.caller.accounts) {
             isDone = try await withBroker {
                 try await requeues ? shared.requeue([id]) == 1 : shared.remove(id)
             }
         }
         guard isDone else { throw gone }
-        return .done
+        return try .json(result)
+    }
+
+    private func stopped(among runs: [String]) async -> [String]? {
+        var stopped: [String] = []
+        for run in runs where await node.isStopped(run) { stopped.append(run) }
+        return stopped.isEmpty ? nil : stopped
     }
 
     private func requeue(_ ids: [UUIDv7], in shared: TaskDeadLetters, perSecond rate: Int) async {
@@ -307,6 +326,7 @@ struct DeadLetterRoutes: RouteGroup {
         filter.limit = filter.limit.map { $0 - taskIDs.count }
         let found = try await letters.identifiers(filter, run: run)
         for (run, _) in found { try await letters.checkCanRequeue(in: run) }
+        change.stoppedRuns = await stopped(among: found.map(\.run))
         if let rate = try body.number("per_second", 1...100_000) {
             Task {
                 if let shared { await requeue(taskIDs, in: shared, perSecond: rate) }

@@ -4,7 +4,16 @@ import MocraEngine
 
 /// Queues the URLs of a run that failed for a transient reason, or whose output was lost with a node.
 struct RetryRoutes: RouteGroup {
+    private struct Result: Encodable {
+        let queued: Int
+        /// Set if the URLs wait for a resume.
+        let isStopped: Bool?
+    }
+
     static let pattern: String = "/runs/{id}/retry-failed"
+    private static let result: APISchema = .object([
+        .init("queued", .integer(nil)), .init("is_stopped", .boolean, isRequired: false),
+    ])
 
     let node: NodeContext
 
@@ -14,12 +23,16 @@ struct RetryRoutes: RouteGroup {
                 method: .post, pattern: Self.pattern, access: .write, scope: .run,
                 text:
                     "Queue the URLs that failed for a transient reason again, and those whose output files"
-                    + " were lost with a node. A run that has ended resumes.",
+                    + " were lost with a node. A run that has ended resumes, unless it was stopped.",
                 others: [
                     (404, "Run not found."), (409, "The run was cancelled, or is starting or stopping."),
                 ],
-                answers: (200, .object([.init("queued", .integer(nil))])),
-                handle: { try .json(["queued": try await retry($0.place["id"] ?? "")]) })
+                answers: (200, Self.result),
+                handle: { call in
+                    let id = try call.runID()
+                    let count = try await retry(id)
+                    return try .json(Result(queued: count, isStopped: await node.isStopped(id) ? true : nil))
+                })
         ]
     }
 
@@ -40,7 +53,11 @@ extension ShardHost {
     fileprivate nonisolated func retryFailed(of id: String) async throws -> Int {
         var count = try await refetchLostOutput(of: id)
         for shard in await openShards where try await shard.reading(id, { try $0.hasFailedURLs() }) == true {
-            count += try await shard.addWork(to: id) { try await $0.retryFailed() }
+            count += try await shard.addWork(to: id) {
+                try await $0.retryFailed()
+            } ifStopped: {
+                try await $0.retryFailed()
+            }
         }
         return count
     }
@@ -57,7 +74,11 @@ extension ShardHost {
                     try OutputPages.hasFiles(on: disk, in: view)
                         || shard.lostWriters(of: id).contains(where: { $0.disk == disk })
                 else { continue }
-                count += try await shard.addWork(to: id) { try await $0.refetchOutput(from: disk) }
+                count += try await shard.addWork(to: id) {
+                    try await $0.refetchOutput(from: disk)
+                } ifStopped: { _ in
+                    throw NodeError.stopped(id)
+                }
             }
         }
         return count
