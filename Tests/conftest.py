@@ -17,6 +17,7 @@ collect_ignore = [
     # Programs, which hold no tests.
     "Process/Accounts/bound_dashboard.py",
     "Process/Accounts/run_page.py",
+    "Process/Jobs/job_page.py",
     "Process/Markdown",
     "Process/Python/project",
     "Process/Python/spiders",

@@ -40,6 +40,9 @@ static const unsigned char operations_js[] = {
 static const unsigned char run_js[] = {
 #embed "web/run.js" suffix(, 0)
 };
+static const unsigned char steering_js[] = {
+#embed "web/steering.js" suffix(, 0)
+};
 
 static const mocra_dashboard_file files[] = {
     {"/", "text/html", index_html},
@@ -54,6 +57,7 @@ static const mocra_dashboard_file files[] = {
     {"/dashboard/metrics.js", "text/javascript", metrics_js},
     {"/dashboard/operations.js", "text/javascript", operations_js},
     {"/dashboard/run.js", "text/javascript", run_js},
+    {"/dashboard/steering.js", "text/javascript", steering_js},
 };
 
 const mocra_dashboard_file *mocra_dashboard_file_at(size_t index) {

@@ -10,7 +10,7 @@ import { formatDuration } from './format.js';
  * @typedef {{node: string, role: string, term: number, leader?: string, error?: string, warnings: string[],
  *   nodes: Member[], shards?: number, handovers?: number}} Cluster
  * @typedef {{shard: number, state: string, node?: string, successor?: string, journal_records: number,
- *   in_transit: number, error?: string}} Shard
+ *   heir?: string, in_transit: number, error?: string}} Shard
  */
 
 /** @type {(member: Member) => import('./dom.js').Cell} */
@@ -50,7 +50,7 @@ function renderShards(shards, handovers) {
   setText(byId('sharding-summary'), `${open} of ${shards.length} available, ${handovers} handovers`);
   renderTable('shards', shards.map(shard => [
     String(shard.shard),
-    [shard.shard, wide(shard.node || '–'), availability(shard), shard.journal_records,
+    [shard.shard, wide(shard.node || '–'), availability(shard), shard.heir || '–', shard.journal_records,
       shard.state === 'unavailable' ? { text: '–', style: 'number' } : shard.in_transit],
   ]));
 }

@@ -13,6 +13,7 @@ const DOMAINS_MAX = 10;
 const PAUSE_FACTOR = 20;
 
 let shownRun = '';
+let shownOrder = '';
 let dueAt = 0;
 
 /** @type {(override?: Override) => string} */
@@ -32,12 +33,16 @@ export async function refreshDomains(run) {
     [shownRun, dueAt] = [run, 0];
     byId('run-top-domains').hidden = true;
   }
+  const order = /** @type {HTMLSelectElement} */ (byId('domain-order')).value;
+  if (order !== shownOrder) dueAt = 0;
+  shownOrder = order;
   const startedAt = performance.now();
   if (startedAt < dueAt) return;
   dueAt = Infinity;
   try {
     /** @type {{domains: Domain[], overrides?: Record<string, Override>}} */
-    const { domains, overrides = {} } = await get(`/runs/${run}/domains?limit=${DOMAINS_MAX}`);
+    const { domains, overrides = {} } =
+      await get(`/runs/${run}/domains?limit=${DOMAINS_MAX}&sort=${order}`);
     if (run !== shownRun) return;
     byId('run-top-domains').hidden = !domains.length;
     renderTable('run-domains', domains.map(({ domain, weight, pages, queued, deferred }) => [domain, [

@@ -1,9 +1,9 @@
 // Starts the dashboard: polls the public metrics, and follows the event stream once it has an API key.
 
-import { get, isKeyRejected, post, readEvents, request, setKey } from './api.js';
+import { get, isKeyRejected, readEvents, request, setKey } from './api.js';
 import { byId, setBanner } from './dom.js';
 import { refreshMetrics, refreshStatus } from './metrics.js';
-import { action, appendLog, refreshLists, reloadLog, renderEngine } from './operations.js';
+import { action, appendLog, refreshLists, reloadLog, renderEngine, requeue } from './operations.js';
 import { lookUpURL, refreshRun, showPage } from './run.js';
 
 const METRICS_INTERVAL_MS = 2000;
@@ -76,11 +76,12 @@ byId('access').onsubmit = event => {
   input.value = '';
 };
 byId('range').onchange = refreshMetrics;
-byId('requeue').onclick = action(() => post('/dlq/requeue', {}));
+byId('requeue').onclick = action(() => requeue('/dlq/requeue', {}));
 byId('why').onsubmit = event => {
   event.preventDefault();
   lookUpURL();
 };
+byId('domain-order').onchange = () => refreshRun().catch(error => setBanner('message', error));
 window.onhashchange = () => {
   showPage();
   if (!byId('inside').hidden) refreshRun().catch(error => setBanner('message', error));

@@ -53,6 +53,18 @@ export const action = perform => async () => {
   }
 };
 
+/**
+ * Requeues dead letters, and says if some wait for a stopped run.
+ * @param {string} path
+ * @param {object} [body]
+ */
+export async function requeue(path, body) {
+  /** @type {{stopped_runs?: string[]}} */
+  const { stopped_runs: stopped = [] } = await (await post(path, body)).json();
+  const runs = [...new Set(stopped)].map(id => `#${id.slice(-6)}`).join(', ');
+  setText(byId('requeue-note'), runs && `requeued, and stored until you resume ${runs}`);
+}
+
 /** @type {(text: string, perform: () => unknown) => import('./dom.js').Cell} */
 const button = (text, perform) => ({ ...numeric(text), onClick: action(perform) });
 
@@ -146,7 +158,7 @@ async function refreshDeadLetters() {
     return [id, [
       { text: url || `input of step ${node}`, style: 'wide link', onClick: showDetails },
       wide(`${kind}: ${text}`), formatDateTime(last_failed),
-      button('Requeue', () => post(`/dlq/messages/${id}/requeue`)),
+      button('Requeue', () => requeue(`/dlq/messages/${id}/requeue`)),
     ]];
   }));
 }

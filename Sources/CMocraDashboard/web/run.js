@@ -1,9 +1,11 @@
-// A run's page, at #runs/ID: its record, warnings, changes, failures, latest items and a lookup of URLs.
+// A run's page, at #runs/ID: its record, rate, warnings, changes, failures, latest items and a URL lookup.
 
 import { get, isKeyRejected } from './api.js';
+import { Chart } from './chart.js';
 import { byId, renderList, renderTable, setBanner, setColumns, setText, wide } from './dom.js';
 import { refreshDomains } from './domains.js';
 import { formatCompact, formatDateTime, formatDuration, formatNumber } from './format.js';
+import { refreshSteering } from './steering.js';
 
 /**
  * The response fields that the dashboard uses. GET /openapi.json has the full schemas.
@@ -15,16 +17,18 @@ import { formatCompact, formatDateTime, formatDuration, formatNumber } from './f
  *   message?: string}} Fetch
  * @typedef {{id: string, modules: string[], name?: string, account: string, platform: string, state: string,
  *   created_at: string, ended_at?: string, paused?: string, reason?: string, waits_for?: string,
- *   forecast?: string, node?: string, dead_letters: number,
+ *   forecast?: string, node?: string, dead_letters: number, is_stopped?: boolean,
  *   figures: {duration_ms: number, pages: number, items: number, retries: number, bytes: number,
  *     errors: Counts, skipped: Counts, ledger: Counts, notices: string[], warnings?: Warning[],
- *     changes?: Counts, backlog?: Counts}}} Run
+ *     status_classes: Counts, changes?: Counts, backlog?: Counts}}} Run
  */
 
 const ITEMS_MAX = 10;
 const FAILURES_MAX = 20;
 /** The node searches the run's whole log for its failures. */
 const FAILURES_INTERVAL_MS = 30000;
+/** An hour of refreshes. */
+const SAMPLES_MAX = 720;
 const COLUMNS_MAX = 8;
 const VALUE_CHARACTERS_MAX = 300;
 /** @type {Record<string, string>} */
@@ -36,6 +40,18 @@ const CHANGES = {
 
 /** The run's figures when its failures were last listed. */
 const listed = { id: '', state: '', pages: 0, atMs: 0 };
+
+const chart = new Chart('run-chart', {
+  unit: 'per second',
+  series: [
+    { field: 'pages', label: 'Pages', color: 'accent' }, { field: 'items', label: 'Items', color: 'good' },
+  ],
+});
+/**
+ * The figures at the chart's last sample.
+ * @type {Run['figures'] | undefined}
+ */
+let charted;
 
 /** The run that the address names; empty for the overview. */
 const selectedRun = () => (/^#runs\/([0-9a-f-]+)$/.exec(location.hash) || ['', ''])[1];
@@ -66,6 +82,31 @@ export const warningCells = ({ subject, count, example, cause, remedy }) =>
 /** @type {(counts: Counts) => string} */
 const formatTotal = counts => formatNumber(Object.values(counts).reduce((total, count) => total + count, 0));
 
+/**
+ * Adds a sample. The run's figures cover all nodes, and its own duration says how old they are.
+ * @type {(run: Run) => void}
+ */
+function chartRate({ state, figures }) {
+  const earlier = charted || figures;
+  const seconds = (figures.duration_ms - earlier.duration_ms) / 1000;
+  // A resumed run counts its duration afresh.
+  if (!charted || seconds < 0) charted = figures;
+  if (state === 'running' && seconds < 1) return;
+  charted = figures;
+  /** @type {(name: 'pages' | 'items') => number} */
+  const rate = name => (state === 'running' ? Math.max(0, figures[name] - earlier[name]) / seconds : 0);
+  const sample = { time_ms: Date.now(), pages: rate('pages'), items: rate('items') };
+  chart.update([...chart.samples, sample].slice(-SAMPLES_MAX));
+}
+
+/** @type {(figures: Run['figures']) => void} */
+function renderOutcomes({ status_classes, errors }) {
+  const groups = Object.entries({ response: status_classes, error: errors });
+  renderTable('run-outcomes', groups.flatMap(([outcome, counts]) => Object.keys(counts).sort()
+    .filter(kind => counts[kind])
+    .map(kind => /** @type {import('./dom.js').Row} */ ([outcome + kind, [kind, outcome, counts[kind]]]))));
+}
+
 /** @type {(run: Run) => void} */
 function renderRun(run) {
   const { figures } = run;
@@ -87,6 +128,7 @@ function renderRun(run) {
     Bytes: formatCompact(figures.bytes), 'Queued URLs': formatNumber(figures.ledger.queued),
     'Skipped URLs': formatTotal(figures.skipped), Retries: formatNumber(figures.retries),
     Errors: formatTotal(figures.errors), 'Dead letters': formatNumber(run.dead_letters),
+    '4xx and 5xx': formatNumber((figures.status_classes['4xx'] || 0) + (figures.status_classes['5xx'] || 0)),
     ...backlog && {
       'Unfinished tasks': formatNumber(backlog.tasks),
       'Oldest task': backlog.oldest_ms ? formatDuration(Math.max(0, Date.now() - backlog.oldest_ms)) : 'none',
@@ -159,7 +201,10 @@ export async function refreshRun() {
     const run = await get(`/runs/${id}`);
     if (id !== selectedRun()) return;
     renderRun(run);
+    renderOutcomes(run.figures);
     byId('run-details').hidden = false;
+    chartRate(run);
+    await refreshSteering(run, () => id === selectedRun(), refreshRun);
     /** @type {{items: string[]}} */
     const { items } = await get(`/runs/${id}/items?limit=${ITEMS_MAX}`);
     if (id !== selectedRun()) return;
@@ -181,7 +226,10 @@ export function showPage() {
   byId('run').hidden = !selectedRun();
   byId('overview').hidden = Boolean(selectedRun());
   byId('run-details').hidden = byId('why-result').hidden = byId('run-failed').hidden = true;
+  byId('steering').hidden = byId('steer-result').hidden = byId('run-job').hidden = true;
   listed.id = '';
+  charted = undefined;
+  chart.update([]);
   setColumns('run-items', []);
   setBanner('run-message', byId('inside').hidden && new Error('Enter an API key to see this run.'));
 }

@@ -1,0 +1,248 @@
+"""What reaches a job while it runs, what a stopped job only stores, and how a run is selected."""
+
+import concurrent.futures
+import os
+import shutil
+import subprocess
+import threading
+from pathlib import Path
+
+import pytest
+from Accounts.clusters import PICTURES
+from harness import KEY, STEADY_RAFT, Skip, merged, wait_until
+from Jobs.steering import ALL_PLACES, PLACES, start
+from Jobs.support import ACME_KEY, JOBS_KEY, RIVAL_KEY, Fleet, summary
+from serving import Reply
+
+ENDLESS = {"frontier": {"trap_guard": False}}
+
+
+class Sites:
+    """Sites below `localhost`. Those whose names begin with "endless" have an endless calendar."""
+
+    def __init__(self, lab):
+        self.seen, self.failing, self.gate = [], set(), threading.Event()
+        self.port = lab.serve(self.respond).port
+        lab.callback(self.gate.set)
+
+    def respond(self, request):
+        name = request.host.partition(".")[0]
+        self.seen.append((name, request.path))
+        if name == "slow" and request.path == "/":
+            self.gate.wait()
+        if request.path == "/robots.txt" or request.path == "/missing":
+            return Reply(status=404)
+        if (name, request.path) in self.failing:
+            return Reply(status=503)
+        day = int(request.path.rpartition("/")[2]) if "/day/" in request.path else 0
+        paths = ["/page", "/missing", *([f"/day/{day + 1}"] if name.startswith("endless") else [])]
+        return Reply(f"{name} {request.path}" + "".join(f'<a href="{path}">link</a>' for path in paths))
+
+    def url(self, name):
+        return f"http://{name}.localhost:{self.port}/"
+
+    def count(self, name):
+        return sum(host == name for host, _ in self.seen)
+
+    def wait_for_more(self, name, more=5):
+        count = self.count(name)
+        wait_until(f"more pages of {name}", lambda: self.count(name) >= count + more)
+
+    def wait_for_silence(self, name, beside):
+        def is_silent():
+            count = self.count(name)
+            self.wait_for_more(beside, 10)
+            return self.count(name) == count
+
+        wait_until(f"the last request to {name}", is_silent)
+
+
+def change(fleet, run, job, **fields):
+    response = fleet.post(f"/jobs/{run}/change", {"job": job, **fields})
+    assert response.status == 200, response.body
+    return response.body
+
+
+@pytest.mark.parametrize("place", ALL_PLACES)
+def test_seeds_blocks_and_exclusions_reach_a_job_without_a_restart(lab, place):
+    sites, fleet = Sites(lab), Fleet(lab, ENDLESS, **PLACES[place])
+    seeds = [sites.url(name) for name in ("endless1", "endless2", "endless3", "slow")]
+    node, run = fleet.nodes[-1], start(fleet, *seeds, "--delay", "50", "--exclude", "/first/")
+    # A restart would wait for this page.
+    wait_until("the slow page", lambda: ("slow", "/") in sites.seen)
+    sites.wait_for_more("endless1")
+    names = [f"new{number}" for number in range(30)]
+    for name in names[:3]:
+        change(fleet, run, {"urls": [sites.url(name)]})
+    (lab.directory / "more.txt").write_text("".join(sites.url(name) + "\n" for name in names[3:]))
+    start(fleet, "--attach", run, "--from", "more.txt")
+    wait_until("the new sites' links", lambda: {(name, "/page") for name in names} <= set(sites.seen))
+
+    (lab.directory / "blocked.txt").write_text("endless2.localhost")
+    start(fleet, "--attach", run, "--block-list", "blocked.txt")
+    sites.wait_for_silence("endless2", beside="endless1")
+    assert change(fleet, run, {"exclude": "endless3"}, keep_patterns=True)["warnings"] == []
+    sites.wait_for_silence("endless3", beside="endless1")
+    replaced = change(fleet, run, {"exclude": ["/first/", "/day/"]})["warnings"]
+    assert "the change replaces the earlier --exclude endless3" in replaced
+    sites.gate.set()
+    ended = node.wait_for_run(run)
+    assert ended["starts"] == 1 and "block_lists_differ" not in str(ended["figures"].get("warnings"))
+    assert len(sites.seen) == len(set(sites.seen)) == len(fleet.rows(run))
+
+
+@pytest.mark.variants
+def test_a_cluster_below_version_8_restarts_a_job_for_its_seeds(lab):
+    raft, sites = merged(STEADY_RAFT, {"raft": {"max_command_version": 7}}), Sites(lab)
+    fleet = Fleet(lab, ENDLESS, size=1, shards=2, raft=raft)
+    run = start(fleet, sites.url("endless"), "--delay", "50")
+    sites.wait_for_more("endless")
+    change(fleet, run, {"urls": [sites.url("new")], "exclude": "/day/"})
+    assert fleet.nodes[0].wait_for_run(run)["starts"] == 2 and ("new", "/page") in sites.seen
+
+
+@pytest.mark.variants
+@pytest.mark.parametrize("place", ["node", "shards"])
+def test_no_seed_is_lost_when_it_arrives_as_the_job_ends(lab, place):
+    sites, fleet = Sites(lab), Fleet(lab, **PLACES[place])
+    run, names = start(fleet, sites.url("first")), [f"site{number}" for number in range(25)]
+    for name in names:
+        job = {"job": {"urls": [sites.url(name)]}}
+        wait_until("the change", lambda job=job: fleet.post(f"/jobs/{run}/resume", job).status == 200)
+        # A change that finds the run just ended is only stored, and the next one resumes it.
+        if fleet.nodes[0].run(run)["state"] != "completed":
+            wait_until(name, lambda name=name: (name, "/missing") in sites.seen)
+    fleet.nodes[0].wait_for_run(run)
+    wait_until("a last resume", lambda: fleet.post(f"/runs/{run}/resume", None).status == 200)
+    fleet.nodes[0].wait_for_run(run)
+    assert len(sites.seen) == len(set(sites.seen)) == 3 * 26
+
+
+def test_a_job_takes_many_seed_files_at_once_and_keeps_them_through_a_kill(lab):
+    sites, fleet = Sites(lab), Fleet(lab)
+    node, run = fleet.nodes[0], start(fleet, sites.url("first"))
+    node.wait_for_run(run)
+    groups = [[f"{sites.url('first')}{group}/{n}/{'x' * 400}" for n in range(5)] for group in range(50)]
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda urls: change(fleet, run, {"urls": urls}), groups))
+    assert len(node.get(f"/jobs/{run}")["from"]) < 24
+    node.kill()
+    wait_until("the resume", lambda: node.start().cli("runs", run, "--resume"))
+    node.wait_for_run(run)
+    assert {row["url"] for row in fleet.rows(run)} >= {url for urls in groups for url in urls}
+
+
+@pytest.mark.parametrize("place", ["node", pytest.param("shards", marks=pytest.mark.variants)])
+def test_a_changed_job_keeps_its_slot_and_its_robots_txt_and_says_what_it_drops(lab, place):
+    sinks = [{"type": "warc", "name": "archive", "path": "{run}.warc.gz"}]
+    config = merged(ENDLESS, {"crawler": {"task_concurrency": 1}, "politeness": {"robots": "obey"}})
+    sites, fleet = (
+        Sites(lab),
+        Fleet(lab, config | {"sinks": sinks}, **PLACES[place] | {"size": int(place != "node")}),
+    )
+    waiting = start(fleet, sites.url("endless2"), "--delay", "50")
+    node = fleet.nodes[0]
+    sites.wait_for_more("endless2")
+    node.cli("runs", waiting, "--stop")
+    run = start(fleet, sites.url("endless1"), "--delay", "50", "--max-time", "1h", "-H", "Token: hush")
+    sites.wait_for_more("endless1")
+    # The older run would be the first in the queue.
+    node.cli("runs", waiting, "--resume")
+    said = fleet.submit("--attach", run, "--delay", "60", "-H", "Token: other", "--detach").stderr
+    assert "the earlier --delay 50" in said and "--header" in said and "hush" not in said
+    wait_until("the restart", lambda: node.run(run)["starts"] == 2)
+    sites.wait_for_more("endless1")
+    assert node.run(waiting)["state"] == "queued" and sites.seen.count(("endless1", "/robots.txt")) == 1
+    node.cli("runs", run, "--stop")
+    said = fleet.submit("--attach", run, "--exclude", "/day/", "--detach").stderr
+    assert "the earlier --max-time 1h no longer applies" in said
+
+
+@pytest.mark.parametrize("place", ALL_PLACES)
+def test_a_stopped_job_only_stores_requeued_dead_letters_and_changes(lab, place):
+    config = merged(ENDLESS, {"crawler": {"request_max_retries": 0}, "politeness": {"adaptive": False}})
+    sites, fleet = Sites(lab), Fleet(lab, config, **PLACES[place])
+    sites.failing = {("endless", "/page"), ("other", "/page")}
+    node, run = fleet.nodes[-1], start(fleet, sites.url("endless"), sites.url("other"), "--delay", "50")
+    wait_until("dead letters", lambda: len(node.get("/dlq/messages")["messages"]) == 2)
+    node.cli("runs", run, "--stop")
+    sites.failing, count, starts = set(), len(sites.seen), node.run(run)["starts"]
+    letter = node.get("/dlq/messages")["messages"][0]["id"]
+    assert node.post(f"/dlq/messages/{letter}/requeue")["stopped_runs"] == [run]
+    assert f"mocra runs {run} --resume" in node.cli("dlq", "requeue", "--all").stderr
+    assert node.post(f"/runs/{run}/retry-failed")["is_stopped"]
+    assert change(fleet, run, {"exclude": "/day/"})["is_stopped"]
+    wait_until("no dead letter", lambda: node.run(run)["dead_letters"] == 0)
+    assert (node.run(run)["state"], node.run(run)["starts"], len(sites.seen)) == ("stopped", starts, count)
+    node.cli("runs", run, "--resume")
+    assert node.wait_for_run(run)["figures"]["ledger"]["dead"] == 0
+    assert sorted(sites.seen[count:]) == [("endless", "/page"), ("other", "/page")]
+
+
+@pytest.mark.parametrize("place", ["node", pytest.param("cluster", marks=pytest.mark.variants)])
+def test_the_limits_of_an_entry_apply_to_each_account_and_to_resumes(lab, place):
+    limits = {"limits": {"accounts": [{"match": "free-*", "max_runs": 1, "max_queued": 1}]}}
+    sites, fleet = Sites(lab), Fleet(lab, merged(ENDLESS, limits), **PLACES[place])
+    node = fleet.nodes[0]
+
+    def job(name, account):
+        return start(fleet, sites.url(name), "--delay", "200", "--account", account)
+
+    ended = job("short", "free-1")
+    node.wait_for_run(ended)
+    node.wait_for_run(job("endless1", "free-1"), "running")
+    waiting = job("endless2", "free-1")
+    node.wait_for_run(job("endless3", "free-2"), "running")
+    assert node.run(waiting)["state"] == "queued"
+    assert node.request("POST", f"/runs/{ended}/resume").status == 429
+    node.cli("runs", waiting, "--cancel")
+    wait_until("the resume", lambda: node.request("POST", f"/runs/{ended}/resume").status == 200)
+
+
+@pytest.mark.parametrize("place", ["node", pytest.param("shards", marks=pytest.mark.variants)])
+def test_a_unique_name_or_prefix_selects_a_run_among_those_that_the_key_sees(lab, place):
+    sites, fleet, name = Sites(lab), Fleet(lab, **PLACES[place]), "news/today%3F"
+    node = fleet.nodes[0]
+    runs = {
+        key: fleet.post("/jobs?name=news/today%3F", {"urls": [sites.url("a")]}, key).body["run_id"]
+        for key in (ACME_KEY, RIVAL_KEY)
+    }
+
+    def call(method, path, key):
+        return node.request(method, path, None, {"Authorization": f"Bearer {key}"})
+
+    path = "/runs/" + name.replace("/", "%2F")
+    for key, run in runs.items():
+        node.wait_for_run(run)
+        assert call("GET", path, key).body["id"] == call("GET", "/runs/0", key).body["id"] == run
+        assert call("DELETE", path, key).status == call("POST", path + "/cancel", key).status == 404
+    assert call("GET", path, KEY).status == call("GET", "/runs/0", KEY).status == 409
+    assert call("GET", "/runs/" + runs[RIVAL_KEY][:-1], ACME_KEY).status == 404
+    assert runs[ACME_KEY] in node.cli("runs", runs[ACME_KEY][:-1]).stdout
+    assert "whole ID" in node.cli("runs", runs[ACME_KEY][:-1], "--delete", check=False).stderr
+    done = fleet.submit("--attach", "news/today?", sites.url("b"), "--json", key=ACME_KEY)
+    assert summary(done)["pages"] == 6
+
+
+@pytest.mark.slow
+@pytest.mark.browser
+def test_an_operator_steers_a_sharded_job_in_the_dashboard(lab):
+    """Set MOCRA_PICTURES to a directory for screenshots."""
+    if not shutil.which("chromium"):
+        raise Skip("Chromium is not installed: run scripts/bootstrap --test")
+    sites, fleet = Sites(lab), Fleet(lab, ENDLESS, **PLACES["shards"])
+    flags = ["--delay", "100", "--exclude", "/first/", "-H", "Token: hush", "--name", "news"]
+    node, run = fleet.nodes[0], start(fleet, *(sites.url(f"endless{n}") for n in range(4)), *flags)
+    variables = {
+        "RUN": run,
+        "SEED": sites.url("new"),
+        "DOMAIN": "endless2.localhost",
+        "READ_KEY": f"read-{KEY}",
+    }
+    pictures = [PICTURES] if PICTURES else []
+    command = ["/usr/bin/python3", Path(__file__).with_name("job_page.py"), node.api, JOBS_KEY, *pictures]
+    subprocess.run(command, check=True, timeout=300, env=os.environ | variables)
+    wait_until("the new site", lambda: ("new", "/page") in sites.seen)
+    sites.wait_for_silence("endless2", beside="endless1")
+    assert node.get(f"/jobs/{run}")["exclude"] == ["/first/", "<b>bold</b>", "/third/"]
+    assert node.run(run)["starts"] == 2
