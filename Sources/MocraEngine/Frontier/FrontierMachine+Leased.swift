@@ -42,14 +42,11 @@ extension FrontierMachine {
         var pauseMs: Int?
         if let report {
             let isFirst = table[id].starts == 1
-            var pauseMsMax = Int.max
             if let failure = report.failure {
                 if case .overloaded = report.sign { hosts[host].hasResponded = true }
                 sites.failed(host, &hosts[host], failure, startedAt, isNewPage: isFirst)
-                pauseMsMax = sites.failureBudget?.fit(.max, hosts[host], at: report.at) ?? .max
             }
-            pauseMs = hosts[host].politeness.heard(
-                report, startedAt: startedAt, isFirst: isFirst, pauseMsMax: pauseMsMax)
+            pauseMs = sites.heard(report, &hosts[host], startedAt: startedAt, isFirst: isFirst)
             hosts[host].budget.received(bytes: report.bytes)
             if limits.failsHostsEarly { hosts[host].countTimeout(report) }
         }

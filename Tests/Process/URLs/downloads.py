@@ -81,3 +81,59 @@ def test_a_download_without_a_strong_validator_or_with_an_encoding_starts_again(
         return broken(body, headers) if number == 1 else Reply(NEW, "application/octet-stream")
 
     assert download(lab, respond) == (NEW, [(None, None)] * 2)
+
+
+@pytest.mark.parametrize("status", [429, 502, 503])
+def test_a_refusal_keeps_the_bytes_so_far(lab: Lab, status: int) -> None:
+    def respond(number: int, start: int) -> Reply:
+        if number == 2:
+            return Reply("Later", status=status)
+        return rest(OLD, start, TAG) if start else broken(OLD, TAG)
+
+    data, requests = download(lab, respond)
+    assert data == OLD
+    spans = [span for span, _ in requests]
+    assert spans[1] == spans[2] and spans.count(None) == 1, spans
+
+
+def part(start: int, size: int, length: object, headers: dict[str, str]) -> Reply:
+    data = OLD[start : start + size]
+    if not data:
+        return Reply(status=416, headers={"Content-Range": f"bytes */{len(OLD)}"})
+    span = {"Content-Range": f"bytes {start}-{start + len(data) - 1}/{length}"}
+    return Reply(data, "application/octet-stream", 206, span | headers)
+
+
+def chunked_start() -> Reply:
+    chunk = b"%x\r\n%s\r\n" % (PIECE, OLD[:PIECE])
+    return Reply(lambda: [chunk], "application/octet-stream", headers=TAG | {"Transfer-Encoding": "chunked"})
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        (broken(OLD, TAG), lambda start: part(start, 250_000, len(OLD), TAG)),
+        (broken(OLD, TAG), lambda start: part(start, len(OLD), "*", TAG)),
+        (chunked_start(), lambda start: part(start, 250_000, "*", TAG)),
+        (broken(OLD, DATE), lambda start: part(start, len(OLD), len(OLD), {})),
+    ],
+    ids=["shorter", "unknown-length", "no-length-at-all", "no-date"],
+)
+def test_every_valid_range_continues_the_download(lab: Lab, first: Reply, second) -> None:
+    data, requests = download(lab, lambda _, start: second(start) if start else first)
+    assert data == OLD
+    assert [span for span, _ in requests].count(None) == 1
+
+
+def test_a_continuation_sends_the_cookies_of_its_download(lab: Lab) -> None:
+    sent = []
+
+    def script(request):
+        sent.append(request.headers["Cookie"])
+        start = int((request.headers["Range"] or "bytes=0-")[6:-1])
+        headers = TAG | {"Set-Cookie": f"ticket={len(sent)}"}
+        return rest(OLD, start, headers) if start else broken(OLD, headers)
+
+    flags = ["--robots", "ignore", "--save", "files", "-H", "Cookie: ticket=0; user=me"]
+    run(lab, "crawl", lab.serve(script).base_url + "/file.bin", *FAST, *flags)
+    assert sent == ["ticket=0; user=me", "user=me; ticket=1", "user=me; ticket=2"]

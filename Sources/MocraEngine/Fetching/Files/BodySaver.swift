@@ -20,8 +20,7 @@ final class BodySaver: Sendable {
     private let timeoutMs: Int
     private let bodyBytesMax: Int
     private let fileBytesMax: Int?
-    /// The host's delay, which also precedes a request for the rest of a file.
-    private let delayMs: Int
+    private let host: any DownloadHost
     /// Whether the run has reached its time limit.
     private let isOvertime: @Sendable () -> Bool
     /// Ends the run. The fetch then fails as cancelled, which leaves its page queued.
@@ -52,13 +51,13 @@ final class BodySaver: Sendable {
 
     init(
         _ saving: FileSaving, keepsBodies: Bool, _ limits: FetchConfiguration, fileBytesMax: Int?,
-        mayStream: Rule?, patience: UploadPatience?, delayMs: Int, isOvertime: @escaping @Sendable () -> Bool,
-        fail: @escaping @Sendable (SinkError) -> Void
+        mayStream: Rule?, patience: UploadPatience?, host: any DownloadHost,
+        isOvertime: @escaping @Sendable () -> Bool, fail: @escaping @Sendable (SinkError) -> Void
     ) {
         self.fileBytesMax = fileBytesMax
         self.mayStream = mayStream
         self.patience = patience
-        self.delayMs = delayMs
+        self.host = host
         self.isOvertime = isOvertime
         self.saving = saving
         self.keepsBodies = keepsBodies
@@ -173,9 +172,7 @@ final class BodySaver: Sendable {
             while isOpen, transfer.buffer.count < Self.writeBytes {
                 do throws(FetchError) {
                     isOpen = try await Self.read(&stream, into: &transfer.buffer)
-                    if !isOpen {
-                        try Self.checkEnd(of: stream, at: transfer.size, total: transfer.ranges?.total)
-                    }
+                    if !isOpen { try Self.checkEnd(of: stream, transfer) }
                 } catch {
                     return error
                 }
@@ -188,63 +185,66 @@ final class BodySaver: Sendable {
                         isRetryable: false)
                 }
             }
-            let buffer = exchange(&transfer.buffer, with: [])
-            transfer.written += buffer.count
-            answer.body += buffer.prefix(transfer.keptBytes - answer.body.count)
-            do throws(SinkError) {
-                if isOpen {
-                    try await transfer.writer.append(buffer)
-                } else {
-                    answer.savedFile = try await transfer.writer.finish(with: buffer, patience: patience)
-                }
-            } catch {
-                fail(error)
-                throw FetchError(
-                    kind: .cancelled, code: "CANCELLED", message: error.description, isRetryable: false)
-            }
+            try await write(&transfer, isLast: !isOpen, in: &answer)
         }
-        answer.isTruncated = transfer.keptBytes > 0 && answer.savedFile?.size != answer.body.count
         return nil
     }
 
-    /// As `save`, from a new stream. Swift 6.3 never finishes compiling an asynchronous loop that replaces
-    /// its stream, if it has debug information and TSan.
+    /// Passes the buffer to the file.
+    private func write(_ transfer: inout Transfer, isLast: Bool, in answer: inout OwnedAnswer)
+        async throws(FetchError)
+    {
+        let buffer = exchange(&transfer.buffer, with: [])
+        transfer.written += buffer.count
+        answer.body += buffer.prefix(transfer.keptBytes - answer.body.count)
+        do throws(SinkError) {
+            guard isLast else { return try await transfer.writer.append(buffer) }
+            answer.savedFile = try await transfer.writer.finish(with: buffer, patience: patience)
+        } catch {
+            fail(error)
+            throw FetchError(
+                kind: .cancelled, code: "CANCELLED", message: error.description, isRetryable: false)
+        }
+        answer.isTruncated = transfer.keptBytes > 0 && answer.savedFile?.size != answer.body.count
+    }
+
+    /// Requests the rest of a broken download once. Returns as `save`, and throws `failure` if the download
+    /// must start again.
+    ///
+    /// Swift 6.3 never finishes compiling an asynchronous loop that replaces its stream, if it has debug
+    /// information and TSan.
     private func saveRest(
         _ transfer: inout Transfer, after failure: FetchError, on loop: RingLoop, in answer: inout OwnedAnswer
     ) async throws(FetchError) -> FetchError? {
         let offset = transfer.size
-        var stream = try await reopen(&transfer.ranges, at: offset, after: failure, on: loop)
-        return try await save(&stream, &transfer, in: &answer)
+        guard failure.isRetryable, !isOvertime(), let (request, pauseMs) = transfer.ranges?.next(at: offset)
+        else { throw failure }
+        try await host.takeTurn(afterMs: pauseMs)
+        let startedAt = LoopInstant.now()
+        var stream: FetchStream
+        do throws(FetchError) {
+            stream = try await loop.stream(request)
+        } catch {
+            guard Task.isCancelled else { return failure }
+            throw .cancellation
+        }
+        let (status, headers) = (stream.status, stream.headers)
+        await host.report(status: status, headers: headers, startedAt: startedAt)
+        switch transfer.ranges?.received(status: status, headers: headers) {
+        case .continues?: return try await save(&stream, &transfer, in: &answer)
+        case .refused?: return failure
+        case .complete?:
+            try await write(&transfer, isLast: true, in: &answer)
+            return nil
+        case .startsAgain?, nil: throw failure
+        }
     }
 
-    private static func checkEnd(of stream: borrowing FetchStream, at size: Int, total: Int?)
-        throws(FetchError)
-    {
-        guard stream.isTruncated() || size != total ?? size else { return }
+    private static func checkEnd(of stream: borrowing FetchStream, _ transfer: Transfer) throws(FetchError) {
+        guard stream.isTruncated() || transfer.ranges?.isEnd(transfer.size) == false else { return }
         throw FetchError(
             kind: .reset, code: "TRUNCATED", message: "the server did not confirm the end of the file",
             isRetryable: true)
-    }
-
-    /// The rest of a broken download. Throws its failure if it must start again.
-    private func reopen(
-        _ ranges: inout RangeContinuation?, at offset: Int, after failure: FetchError, on loop: RingLoop
-    ) async throws(FetchError) -> FetchStream {
-        while failure.isRetryable, !isOvertime(), let (request, pauseMs) = ranges?.next(at: offset) {
-            let stream: FetchStream
-            do {
-                try await Task.sleep(for: .milliseconds(max(delayMs, pauseMs)))
-                stream = try await loop.stream(request)
-            } catch {
-                guard Task.isCancelled else { continue }
-                throw FetchError(
-                    kind: .cancelled, code: "CANCELLED", message: "the fetch was cancelled",
-                    isRetryable: false)
-            }
-            guard ranges?.accept(status: stream.status, headers: stream.headers) == true else { break }
-            return stream
-        }
-        throw failure
     }
 
     private func checkSize(_ bytes: Int) throws(FetchError) {

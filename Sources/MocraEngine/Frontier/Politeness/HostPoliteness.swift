@@ -74,6 +74,9 @@ struct HostPoliteness: Sendable, Equatable {
     /// When `isBlocked` ends.
     var blockEnd: LoopInstant { max(blockedUntil, heldUntil) }
 
+    /// As `blockEnd`, without an operator's block.
+    var pauseEnd: LoopInstant { blockedUntil }
+
     /// When the delay since the last request has passed.
     func delayEnd(after now: LoopInstant) -> LoopInstant {
         max(now, lastStart?.advanced(byMs: distanceMs) ?? now)

@@ -1,7 +1,7 @@
 import MocraFastPath
 
-/// A response to a page's request, as far as it concerns the pace at its site.
-struct SiteResponse {
+/// A response, as far as it concerns the pace at its site.
+struct SiteResponse: Sendable {
     let status: Int
     let retryAfterMs: Int?
     let startedAt: LoopInstant
@@ -81,6 +81,14 @@ struct SiteMachine: Sendable {
     ) {
         host.noteFailure(failure, startedAt: startedAt, isNewPage: isNewPage)
         failureBudget?.failed(index)
+    }
+
+    /// As `HostPoliteness.heard`, within the host's failure budget. Call it after `failed`.
+    func heard(_ report: HostReport, _ host: inout HostMachine, startedAt: LoopInstant, isFirst: Bool) -> Int?
+    {
+        let pauseMsMax = report.failure == nil ? nil : failureBudget?.fit(.max, host, at: report.at)
+        return host.politeness.heard(
+            report, startedAt: startedAt, isFirst: isFirst, pauseMsMax: pauseMsMax ?? .max)
     }
 
     /// As `FailureBudget.spread`, if this is the page's last retry.

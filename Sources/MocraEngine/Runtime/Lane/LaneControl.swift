@@ -90,6 +90,9 @@ final class LaneControl {
         try await peers[owner(of: subrequest.request.url)].serve(subrequest)
     }
 
+    /// Nil once this lane is closing.
+    func lane(owning url: WebURL) -> CrawlLane? { isClosing ? nil : peers[owner(of: url)] }
+
     private func owner(of url: WebURL) -> Int { RunContext.lane(of: url, count: peers.count) }
 }
 

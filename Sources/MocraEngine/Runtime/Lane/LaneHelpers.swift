@@ -24,8 +24,10 @@ final class LaneHelpers {
     let bottlenecks: BottleneckWatch
 
     // A run that does not use these does not create them.
-    private(set) lazy var subrequests: SubrequestClient = SubrequestClient(parts, slots, fetcher, shards)
-    private(set) lazy var sessions: SessionClient = SessionClient(parts, fetcher, shards)
+    private(set) lazy var turns: HostTurns = HostTurns(parts)
+    private(set) lazy var subrequests: SubrequestClient = SubrequestClient(
+        parts, slots, turns, fetcher, shards)
+    private(set) lazy var sessions: SessionClient = SessionClient(parts, turns, fetcher, shards)
     private(set) lazy var refetches: RefetchClient = RefetchClient(parts, reachability, subrequests)
     private(set) lazy var sitemaps: KnownSitemaps = KnownSitemaps(parts, steps)
     private(set) lazy var preparation: AttemptPreparation = AttemptPreparation(parts, slots, steps, failures)

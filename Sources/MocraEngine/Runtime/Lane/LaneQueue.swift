@@ -76,6 +76,13 @@ final class LaneQueue {
             .map { Vote(host: String($0.link.host), voter: $0.voter) }
     }
 
+    /// Stores the length of a host's last pause if it has changed. A later process continues from it.
+    func saveBackoff(of host: Int, ifNot before: Int) {
+        let pauseMs = frontier.hosts[host].politeness.backoff.pauseMs
+        guard pauseMs != before else { return }
+        stored?.hosts.update(frontier.hosts[host].name, &frontier) { $0.pauseMs = pauseMs }
+    }
+
     /// Pauses the URL's host for all runs, and across a restart.
     func hold(_ url: WebURL, forMs ms: Int, from now: LoopInstant, for reason: Bottleneck = .retryAfter) {
         frontier.block(hostOf: url, until: now.advanced(byMs: ms), for: reason)

@@ -34,3 +34,21 @@ struct HostControl: Sendable {
         }
     }
 }
+
+/// Isolation: any thread.
+extension HostControl: DownloadHost {
+    func takeTurn(afterMs ms: Int) async throws(FetchError) {
+        try await lane.run { helpers throws(FetchError) in
+            try await helpers.turns.take(for: id, afterMs: ms)
+        }
+    }
+
+    func report(status: Int, headers: [HeaderField], startedAt: LoopInstant) async {
+        let response = SiteResponse(status: status, headers: headers, startedAt: startedAt)
+        await lane.run { helpers in
+            let url = helpers.parts.queue.frontier.entry(id).url
+            helpers.parts.queue.frontier.noteNavigation(to: url, at: .now())
+            helpers.turns.report(response, from: url)
+        }
+    }
+}

@@ -63,6 +63,8 @@ final class PageFetcher {
             leaveModuleLimits(attempt)
             calls.clear(slot)
         }
+        // The page may have waited since its lease, as for a login or its module's limits.
+        guard queue.frontier.maySend(attempt.id, at: attempt.startedAt) else { throw .hostBlocked }
         if attempt.usesOwnPath {
             try reachability.checkAddress(of: request.url, host: attempt.entry.host)
         }
@@ -197,9 +199,7 @@ final class PageFetcher {
         if let pauseMs = queue.frontier.fetchEnded(attempt.id, sentAt: sentAt, report), let now = report?.at {
             queue.hold(attempt.url, forMs: pauseMs, from: now, for: .backoff)
         }
-        let after = queue.frontier.hosts[host].politeness.backoff.pauseMs
-        guard after != before else { return }
-        queue.stored?.hosts.update(queue.frontier.hosts[host].name, &queue.frontier) { $0.pauseMs = after }
+        queue.saveBackoff(of: host, ifNot: before)
     }
 }
 

@@ -11,11 +11,15 @@ final class SubrequestClient {
     private let statistics: LaneStatistics
     private let control: LaneControl
     private let slots: HostSlots
+    private let turns: HostTurns
     private let fetcher: LaneFetcher
     private let shards: ShardClient
     private let robots: SubrequestRobots
 
-    init(_ parts: LaneParts, _ slots: HostSlots, _ fetcher: LaneFetcher, _ shards: ShardClient) {
+    init(
+        _ parts: LaneParts, _ slots: HostSlots, _ turns: HostTurns, _ fetcher: LaneFetcher,
+        _ shards: ShardClient
+    ) {
         context = parts.context
         lane = parts.lane
         pipeline = parts.pipeline
@@ -23,6 +27,7 @@ final class SubrequestClient {
         statistics = parts.statistics
         control = parts.control
         self.slots = slots
+        self.turns = turns
         self.fetcher = fetcher
         self.shards = shards
         robots = SubrequestRobots(parts)
@@ -72,18 +77,19 @@ final class SubrequestClient {
         }
         try await slots.waitForHost(of: url, keepsDelay: subrequest.kind == .navigation)
         statistics.counters.requests += 1
+        let startedAt = LoopInstant.now()
         let answer = try await transmit(subrequest)
         if subrequest.kind == .navigation { queue.frontier.noteNavigation(to: url, at: .now()) }
         if !context.budgets.takeBytes(answer.wireBytes) { control.stopRun(.maxBytes) }
-        if let waitMs = RetryAfter.waitMs(
-            status: answer.status, CacheRules.value("retry-after", answer.headers))
-        {
+        let response = SiteResponse(status: answer.status, headers: answer.headers, startedAt: startedAt)
+        if shards.otherShard(for: url) != nil {
             // A shard stores only its own hosts.
-            if shards.otherShard(for: url) == nil {
-                queue.hold(url, forMs: waitMs, from: .now())
-            } else {
+            if let waitMs = response.retryAfterMs {
                 queue.frontier.block(hostOf: url, until: LoopInstant.now().advanced(byMs: waitMs))
             }
+        } else if answer.origin != .cache, subrequest.kind != .resource || response.retryAfterMs != nil {
+            // A backoff for each failing image of a page would outlast the page's own timeout.
+            turns.report(response, from: url)
         }
         return answer
     }

@@ -23,7 +23,7 @@ final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
             context.limits.fetch,
             fileBytesMax: context.plan.configuration.download.maxFileSizeBytes,
             mayStream: usage?.streamingRule(for: attempt), patience: context.outputs.patience,
-            delayMs: attempt.host.update { $0.politeness.distanceMs },
+            host: attempt.host,
             isOvertime: { [context] in context.stopCause == .maxTime },
             fail: { [context] in context.fail(.sink($0)) })
         return .next
