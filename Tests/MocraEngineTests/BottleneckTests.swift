@@ -57,6 +57,36 @@ import Testing
         #expect(try reason(delayMs: 1_000, status: 503) { try $0.discover("http://b.test/") } == .sites)
     }
 
+    @Test(arguments: [(0, Bottleneck.addressConcurrency), (1_000, .addressConcurrency), (9_000, .politeness)])
+    func `an address whose slots are always in use is the limit, even if few hosts wait there`(
+        delayMs: Int, expected: Bottleneck
+    ) throws {
+        var limits = FrontierLimits()
+        (limits.obeysRobots, limits.delayMs) = (false, delayMs)
+        var frontier = VirtualFrontier()
+        frontier.machine = FrontierMachine(limits, places: AddressLimiters(fetchesMax: 8))
+        for page in 0..<400 { try frontier.discover("http://s\(page % 12).test/\(page)") }
+        var (fetches, history) = ([(id: RequestID, step: Int)](), BottleneckHistory())
+        for step in 1...200 {
+            for (id, _) in fetches.filter({ $0.step == step - 9 }) {
+                frontier.machine.fetchEnded(id, sentAt: nil)
+                frontier.machine.finish(id)
+            }
+            starts: while true {
+                switch frontier.next() {
+                case .lookup(_, let host): frontier.machine.found(host, at: InternetAddress("192.0.2.1"))
+                case .fetch(let id):
+                    frontier.machine.requestLeft(id, at: frontier.now)
+                    fetches.append((id, step))
+                default: break starts
+                }
+            }
+            frontier.advance(ms: 100)
+            if step % 10 == 0 { history.record(frontier.machine.takeWaits(at: frontier.now).main) }
+        }
+        #expect(history.main == expected)
+    }
+
     @Test func `finer reasons keep the released names in JSON and metrics`() {
         #expect(
             Set(Bottleneck.allCases.map(\.key)) == [

@@ -47,6 +47,18 @@ extension FrontierMachine {
         if next.lane == lane { served.append(next.host) } else { servedElsewhere.append(next) }
     }
 
+    /// As `HostWaits.take`.
+    ///
+    /// - Parameter shared: The addresses at which fetches wait for those of other runs.
+    mutating func takeWaits(at now: LoopInstant, shared: Set<InternetAddress> = [])
+        -> (main: Bottleneck?, hasWorkingHost: Bool)
+    {
+        waits.take(at: now) { [hosts] host in
+            guard let place = hosts[host].address.place else { return false }
+            return place.isSaturated || shared.contains(place.address)
+        }
+    }
+
     /// Gives a waiting host the slot that another lane has released at its address.
     mutating func served(_ host: Int) { served.append(host) }
 

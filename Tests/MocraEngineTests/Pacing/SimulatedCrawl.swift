@@ -133,7 +133,7 @@ final class SimulatedCrawl {
     private func tick(_ lane: Lane) {
         let sample = AdmissionMachine.Sample(
             inFlight: lane.inFlight, queued: lane.frontier.ledger.queued, pathLimit: link.limit(at: now))
-        let (reason, hasWorkingHost) = lane.frontier.waits.take(at: now)
+        let (reason, hasWorkingHost) = lane.frontier.takeWaits(at: now)
         lane.history.record(lane.admission.limit(lane.facts, sample, hosts: reason, at: now))
         let isBusy = hasWorkingHost || lane.admission.hold(lane.facts, at: now) != nil
         let hosts = lane.frontier.abandonExpiredHosts(isBusy: isBusy, at: now)

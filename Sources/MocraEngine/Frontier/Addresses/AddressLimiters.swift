@@ -144,6 +144,9 @@ final class AddressSlots: Sendable {
         }
     }
 
+    /// Whether a host waits for a slot.
+    var isSaturated: Bool { state.withLock { !$0.returning.isEmpty || !$0.newcomers.isEmpty } }
+
     /// Releases a slot. Returns the waiting host that now holds it, or nil if none waits.
     func end() -> Host? {
         state.withLock { state in

@@ -20,23 +20,42 @@ struct HostWait: Sendable {
 
 /// Adds up the time for which a lane's hosts wait, by reason.
 struct HostWaits: Sendable {
-    /// By host index. The time before `since` has been counted.
-    private var waits: [(wait: HostWait, since: LoopInstant)?] = []
+    private struct Entry: Sendable {
+        var wait: HostWait
+        /// The time before this has been counted.
+        var since: LoopInstant
+        var isAddressSaturated: Bool
+
+        /// At a saturated address, a shorter delay or more concurrency would only make a host wait there.
+        func cause(_ reason: Bottleneck) -> Int {
+            let isHidden = isAddressSaturated && (reason == .sites || reason == .politeness)
+            return Int((isHidden ? .addressConcurrency : reason).rawValue)
+        }
+    }
+
+    /// By host index.
+    private var waits: [Entry?] = []
     private var totalsNs: [UInt64] = Array(repeating: 0, count: Bottleneck.allCases.count)
 
     /// - Parameter wait: Nil if the host has no work. Complexity: O(1).
     mutating func set(_ host: Int, _ wait: HostWait?, at now: LoopInstant) {
         while waits.count <= host { waits.append(nil) }
         count(host, until: now)
-        waits[host] = wait.map { ($0, waits[host]?.since ?? now) }
+        let last = waits[host]
+        waits[host] = wait.map {
+            Entry(wait: $0, since: last?.since ?? now, isAddressSaturated: last?.isAddressSaturated ?? false)
+        }
     }
 
     /// Returns the reason with the most time since the last call. Failing hosts count only if no other has
     /// had work, because they hold nobody else up. Complexity: O(hosts).
-    mutating func take(at now: LoopInstant) -> (main: Bottleneck?, hasWorkingHost: Bool) {
+    mutating func take(at now: LoopInstant, isAddressSaturated: (_ host: Int) -> Bool = { _ in false })
+        -> (main: Bottleneck?, hasWorkingHost: Bool)
+    {
         var hasWorkingHost = false
         for host in waits.indices {
             guard let wait = waits[host]?.wait else { continue }
+            waits[host]?.isAddressSaturated = isAddressSaturated(host)
             count(host, until: now)
             if !wait.then.isFailure, now >= wait.until || !wait.reason.isFailure { hasWorkingHost = true }
         }
@@ -47,10 +66,10 @@ struct HostWaits: Sendable {
     }
 
     private mutating func count(_ host: Int, until now: LoopInstant) {
-        guard let (wait, since) = waits[host], now > since else { return }
-        let due = min(max(since, wait.until), now).nanoseconds
-        totalsNs[Int(wait.reason.rawValue)] &+= due - since.nanoseconds
-        totalsNs[Int(wait.then.rawValue)] &+= now.nanoseconds - due
+        guard let entry = waits[host], now > entry.since else { return }
+        let due = min(max(entry.since, entry.wait.until), now).nanoseconds
+        totalsNs[entry.cause(entry.wait.reason)] &+= due - entry.since.nanoseconds
+        totalsNs[entry.cause(entry.wait.then)] &+= now.nanoseconds - due
         waits[host]?.since = now
     }
 }

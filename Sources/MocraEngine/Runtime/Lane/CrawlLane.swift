@@ -191,7 +191,8 @@ import MocraFastPath
     /// Runs once a second while the lane has URLs.
     private func tick() {
         let now = LoopInstant.now()
-        let (reason, hasWorkingHost) = queue.frontier.waits.take(at: now)
+        let (reason, hasWorkingHost) = queue.frontier.takeWaits(
+            at: now, shared: helpers.fetcher.fullAddresses)
         bottlenecks.sample(hosts: reason, facts)
         let isBusy =
             hasWorkingHost || load.admission.hold(facts, at: now) != nil || reachability.outage != nil

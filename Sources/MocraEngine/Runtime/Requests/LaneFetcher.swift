@@ -144,6 +144,11 @@ final class LaneFetcher {
         return await slots.acquire() ? slots : nil
     }
 
+    /// The addresses whose concurrency other runs keep this lane's fetches waiting for.
+    var fullAddresses: Set<InternetAddress> {
+        context.politeness.addressLimits.delayMs == 0 ? Set(awaitedAddresses.keys) : []
+    }
+
     /// Ends the waits of pages for their IP address, which leaves them queued. Call it when the lane stops.
     func dismissWaitingPages() {
         guard control.dismissesWaitingPages else { return }
