@@ -151,6 +151,7 @@ final class Run: Sendable {
         if isPeriodic {
             state?.tick(at: now)
             context.durable?.sieve.tick()
+            wiring.transfers?.tick(at: now)
             context.telemetry.storeStalls.sample(isStalled: state?.store.isStalled == true)
             workflows.releaseExpired()
         }
@@ -185,6 +186,7 @@ final class Run: Sendable {
         }
         if let error = await closeFeatures() { failure = failure ?? .sink(error) }
         let (sinkError, isLate) = await finish(deliveries, after: end, isPermanent: isPermanent)
+        if failure == nil, wasCancelledInDelivery(sinkError) { end = .cancelled }
         if let sinkError, !end.isCancelled, !isLate { failure = failure ?? unlessAbandoned(sinkError) }
         if failure != nil { context.outputs.patience?.interrupt() }
         let unwritten = await closeSinks(after: isLate || sinkError != nil ? nil : end)
@@ -203,6 +205,7 @@ final class Run: Sendable {
         var progress = await reporter.progress()
         if isCancelPermanent.load(ordering: .acquiring) { progress.warnAboutUndeliveredItems() }
         ended(progress, false)
+        if failure == nil, !end.isCancelled { await wiring.transfers?.finish() }
         await gate.close()
         await state?.close()
         if state != nil { options.runtime?.leases.runStopped(at: .now()) }
@@ -218,6 +221,13 @@ final class Run: Sendable {
         if let failure { throw failure }
         guard closing.isLedgerRight, progress.ledger.isBalanced else { throw .ledger(progress.ledger) }
         return summary
+    }
+
+    /// Whether a cancellation has come after the lanes had ended, as a second Ctrl-C often does.
+    private func wasCancelledInDelivery(_ sinkError: EngineError?) -> Bool {
+        guard isCancelled.load(ordering: .acquiring) else { return false }
+        if case .sink(.closed)? = sinkError { return true }
+        return sinkError == nil && wasInterrupted.load(ordering: .relaxed)
     }
 
     /// An upload that an interruption has ended is no failure, since a resume repeats it.

@@ -11,6 +11,8 @@ struct RunWiring: Sendable {
     let lanes: [CrawlLane]
     /// Nil unless the run has block lists or pattern files.
     let lists: ListWatch?
+    /// Nil for an in-memory run, and for a shard.
+    let transfers: TransferHorizon?
     /// Keeps the run open until its seeds or its stored work are dispatched, and a shard until it is stopped.
     private let startHold: RunHold
 
@@ -56,6 +58,7 @@ struct RunWiring: Sendable {
         self.context = context
         self.features = features
         lists = ListWatch(context)
+        transfers = options.lifeCycle.isReplicated ? nil : state.map { TransferHorizon($0.partitions) }
         startHold = RunHold(context.coordinator)
     }
 

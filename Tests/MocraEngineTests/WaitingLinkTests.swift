@@ -203,6 +203,18 @@ import Testing
         await run.close()
     }
 
+    @Test func `reports skip the links that were admitted before a stop, and find later ones`() async throws {
+        _ = try await crawl(try open(), lanes: 2) { $0.maxPages = 350 }
+        let start = try read { try TransferRow.start(in: $0) }
+        #expect(try read { try PartitionRows($0).total?.frontierSequence } == start - 1)
+        await #expect(throws: EngineError.self) {
+            try await crawl(WatchedStore(try open(), crashesAt: .deletion))
+        }
+        let run = try StoredRun(reading: state)
+        #expect(try run.queue.hasLinksInTransit())
+        await run.close()
+    }
+
     @Test func `why knows a link that waits, and verify notices its loss`() async throws {
         await #expect(throws: EngineError.self) {
             try await crawl(WatchedStore(try open(), crashesAt: .admission))

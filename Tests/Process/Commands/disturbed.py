@@ -1,7 +1,9 @@
 """Output files that are rotated, moved or replaced while a crawl has them open."""
 
 import json
+import signal
 import subprocess
+import time
 
 import pytest
 from Commands.histories import DISTURBANCES, OUTPUTS, held_crawl, make_site, snapshot, urls_in
@@ -155,3 +157,20 @@ def test_a_markdown_directory_that_is_removed_during_a_crawl_is_reported(lab):
 
     _, said = crawl_while(lab, "a.jsonl", remove, "--no-state", "-o=a.jsonl", "--markdown-dir=pages")
     assert "output_incomplete" in said, said
+
+
+def test_a_second_ctrl_c_during_the_last_delivery_exits_with_13(lab):
+    text = "<h1>" + "word " * 10_000 + "</h1>"
+    site = sites.Site(lab, {f"/{number}": sites.Reply(text) for number in range(20)})
+    urls = [site.url + path for path in site.pages]
+    command = [lab.binary, "crawl", *urls, *FAST, "--state=state", "--select=h=css:h1::text", "-o", "-"]
+    process = subprocess.Popen(command, cwd=lab.directory, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    lab.callback(process.kill)
+    wait_until("all requests", lambda: len(site.requests) > len(urls))
+    for _ in range(2):
+        # The pages commit meanwhile, and their items fill the pipe.
+        time.sleep(0.5)
+        process.send_signal(signal.SIGINT)
+    time.sleep(0.2)
+    said = process.communicate(timeout=300)[1]
+    assert process.returncode == 13, said

@@ -61,7 +61,7 @@ package struct QueueReport: Sendable {
     /// Whether the run has stored links that are not in the queue yet, and that `urls` therefore lacks.
     package func hasLinksInTransit() throws(StoreError) -> Bool {
         var isFound = false
-        try TransferRow.scan(frontier.store) { _, _ in
+        try TransferRow.scan(frontier.store, from: try TransferRow.start(in: frontier.store)) { _, _ in
             isFound = true
             return false
         }

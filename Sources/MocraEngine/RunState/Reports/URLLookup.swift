@@ -33,7 +33,8 @@ struct URLLookup {
                 refusal.map { .filtered($0) } ?? .queued(order: 0, keyDepth: 0, sequence: 0)
             found = SeenRow(fate: fate, depth: row.depth, parentLog: parentLog)
         }
-        try TransferRow.scan(frontier.store) { _, value throws(RowError) in
+        let start = try TransferRow.start(in: frontier.store)
+        try TransferRow.scan(frontier.store, from: start) { _, value throws(RowError) in
             if let waiting = try WaitingLinks(value) {
                 for link in waiting.links where link.host == host {
                     consider(try waiting.row(of: link), link.refusal, parentLog: waiting.head.parentLog)

@@ -60,12 +60,15 @@ struct Transfer: Sendable {
 ///   4, follower: a `StoredStepInput` (bytes)
 ///   5, held:     a `HeldInput` (bytes)
 /// ```
-/// A row whose first entry has kind 6 is `WaitingLinks`.
+/// A row whose first entry has kind 6 is `WaitingLinks`. The meta row "transfers-start" has a sequence (8
+/// bytes) below which all rows are deleted.
 struct TransferRow {
     private enum Kind: UInt8 {
         case link = 1
         case sibling, part, follower, held
     }
+
+    private static let startKey: [UInt8] = Array("transfers-start".utf8)
 
     let parentLog: UInt64
     private(set) var links: [(row: FrontierRow, refusal: SkipReason?)] = []
@@ -141,13 +144,31 @@ struct TransferRow {
         writer.sortable(part.lineage.value)
     }
 
-    // MARK: Reading
-
-    /// Visits a run's rows in order, until `visit` returns false.
-    static func scan(_ store: any Store, _ visit: (_ sequence: UInt64, RawSpan) throws(RowError) -> Bool)
+    /// Stores where the rows begin. Those up to `sequence` must have been written.
+    static func storeStart(in store: any Store, through sequence: UInt64, _ batch: inout StoreBatch)
         throws(StoreError)
     {
-        try store.scan(.queue, from: key(0), below: key(.max), reversed: false) {
+        var first = sequence + 1
+        try scan(store, from: try start(in: store)) { found, _ in
+            first = min(first, found)
+            return false
+        }
+        batch.put(.meta, startKey, LogRow.key(first))
+    }
+
+    // MARK: Reading
+
+    /// Where a report begins its scan. RocksDB would read every deleted row on the way to the first one.
+    static func start(in store: any Store) throws(StoreError) -> UInt64 {
+        try store.value(.meta, startKey)?.reduce(0) { $0 << 8 | UInt64($1) } ?? 0
+    }
+
+    /// Visits a run's rows in order, until `visit` returns false.
+    static func scan(
+        _ store: any Store, from start: UInt64 = 0,
+        _ visit: (_ sequence: UInt64, RawSpan) throws(RowError) -> Bool
+    ) throws(StoreError) {
+        try store.scan(.queue, from: key(start), below: key(.max), reversed: false) {
             key, value throws(StoreError) in
             do throws(RowError) {
                 var reader = RowReader(key)
