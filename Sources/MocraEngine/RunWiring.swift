@@ -93,6 +93,7 @@ struct RunWiring: Sendable {
             LostDirectories(context, options),
             OutputHoldStage(context),
             LocalOutput(context, options.partOutput),
+            SignedRedirects(context),
             // These three read the final verdict and all gaps, so a new feature goes above them.
             GapReportStage(context),
             try await Recrawl.open(context, options),

@@ -43,6 +43,8 @@ package struct RequestWork: Sendable, Equatable {
 
     /// The key in stored `meta`. Versions without this type pass it along unread.
     static let metaKey: String = "mocra_work"
+    /// The key of `source`, which earlier versions pass along in the same way.
+    static let sourceKey: String = "mocra_source"
 
     /// Part of the request's identity, unless it is 0.
     package var salt: UInt64 = 0
@@ -53,6 +55,8 @@ package struct RequestWork: Sendable, Equatable {
     package var level: UInt8 = 0
     /// The encoded request to repeat in its place if it cannot be repeated on its own. Usually empty.
     package var restart: [UInt8] = []
+    /// The encoded request whose temporary redirect has led here, if the URL may expire. Usually empty.
+    package var source: [UInt8] = []
 
     package init(salt: UInt64 = 0, _ traits: Traits = []) {
         self.salt = salt
@@ -83,6 +87,9 @@ extension Request {
         get {
             var stored = meta
             if let work { stored[RequestWork.metaKey] = work.text }
+            if let source = work?.source, !source.isEmpty {
+                stored[RequestWork.sourceKey] = Base64.encode(source)
+            }
             if let render { stored[RenderOptions.metaKey] = render.text }
             if let spelling { stored[Self.spellingKey] = spelling }
             return stored
@@ -90,6 +97,9 @@ extension Request {
         set {
             var own = newValue
             work = own.removeValue(forKey: RequestWork.metaKey).flatMap(RequestWork.init(text:))
+            if let text = own.removeValue(forKey: RequestWork.sourceKey) {
+                work?.source = Base64.decode(text) ?? []
+            }
             render = own.removeValue(forKey: RenderOptions.metaKey).flatMap(RenderOptions.init(text:))
             spelling = own.removeValue(forKey: Self.spellingKey)
             meta = own

@@ -238,6 +238,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
                 reschedule(host)
                 continue
             }
+            if holdBackSource(host) { continue }
             switch beginAtAddress(host) {
             case .begins: break
             case .lookup(let action): return action
@@ -499,7 +500,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         let isMember = workingSet.contains(host)
         let turnAt = hosts[host].address.turnAt ?? LoopInstant(nanoseconds: 0)
         let earliest = max(turnAt, hosts[host].groupTurnAt)
-        let page = isHeld || !isMember ? nil : hosts[host].readyAt(table).map { max($0, earliest) }
+        let pageTurnAt = max(earliest, hosts[host].targetTurnAt)
+        let page = isHeld || !isMember ? nil : hosts[host].readyAt(table).map { max($0, pageTurnAt) }
         // A member may be waiting for a robots.txt that redirects to a host outside the working set.
         let mayFetchRobots = limits.obeysRobots && !isHeld && (isMember || !hosts[host].tickets.isEmpty)
         let robots = mayFetchRobots ? hosts[host].robotsReadyAt(table).map { max($0, earliest) } : nil

@@ -35,6 +35,9 @@ struct HostMachine: Sendable {
     var groupTurnAt: LoopInstant = LoopInstant(nanoseconds: 0)
     /// The latest turn that its module's rate limit has given to one of its requests.
     var moduleTurnAt: LoopInstant = LoopInstant(nanoseconds: 0)
+    /// The host at which its last redirect may still wait (`RedirectBacklog`), and when to look again.
+    var redirectedTo: String?
+    var targetTurnAt: LoopInstant = LoopInstant(nanoseconds: 0)
     /// Its pages and redirects, up to `FailureBudget.provenPages`.
     var served: UInt8 = 0
     /// Whether it has returned any status, for a page or a robots.txt.
@@ -220,6 +223,7 @@ struct HostMachine: Sendable {
         guard hasNext || politeness.active == 0 else { return wait }
         if !address.isWaiting { politeness.explain(&wait) }
         wait.add(groupTurnAt, .rateLimit)
+        wait.add(targetTurnAt, .sites)
         if let turn = address.turnAt { wait.add(turn, .addressDelay) }
         // A retry that obeys Retry-After is due a moment after the host.
         if !hasNext, let retry = delayed.first?.notBefore, retry > wait.until.advanced(byMs: 100) {

@@ -17,6 +17,7 @@ struct SiteMachine: Sendable {
     var rateGroups: RateGroups?
     /// Nil if every host gets the retry policy's full patience.
     var failureBudget: FailureBudget?
+    var redirects: RedirectBacklog?
     /// The longest pause of `BackoffMachine`; nil if the retry policy's backoff pauses hosts instead.
     private let pauseMsMax: Int?
 

@@ -194,6 +194,7 @@ import MocraFastPath
         let (reason, hasWorkingHost) = queue.frontier.takeWaits(
             at: now, shared: helpers.fetcher.fullAddresses)
         bottlenecks.sample(hosts: reason, facts)
+        queue.frontier.confirmRedirectTargets(at: now)
         let isBusy =
             hasWorkingHost || load.admission.hold(facts, at: now) != nil || reachability.outage != nil
         let abandoned = queue.frontier.abandonExpiredHosts(isBusy: isBusy, at: now)

@@ -28,6 +28,7 @@ final class LaneQueue {
         frontier.hasOneModule = context.modules.count == 1
         frontier.sites.rateGroups = politeness.rateGroups
         frontier.sites.failureBudget = politeness.failureBudget
+        frontier.sites.redirects = politeness.redirects
         frontier.hosts.hasStoredHosts = politeness.restartedAt != nil
     }
 

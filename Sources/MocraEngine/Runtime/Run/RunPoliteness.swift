@@ -21,6 +21,7 @@ final class RunPoliteness: Sendable {
     /// Nil if delays do not adapt.
     let rateGroups: RateGroups?
     let failureBudget: FailureBudget?
+    let redirects: RedirectBacklog
     /// Nil if no other run of the process may crawl the same hosts.
     let sharedHosts: SharedHostsHandle?
     /// `RunOptions.sharedDelayMs`.
@@ -68,6 +69,8 @@ final class RunPoliteness: Sendable {
             || !configuration.policy.overrides.isEmpty
             || configuration.crawler.requestMaxRetries > CrawlerConfiguration().requestMaxRetries
         failureBudget = isPatient ? nil : FailureBudget(abandonsHosts: options.part == nil)
+        redirects = RedirectBacklog(
+            concurrency: politeness.perHostConcurrency, priority: RequestOwnership.urgentPriority + 1)
         sharedHosts = options.sharedHosts.map(SharedHostsHandle.init)
         sharedDelayMs = options.sharedDelayMs
         self.restartedAt = restartedAt

@@ -24,6 +24,7 @@ enum RepeatedRequest {
     static func row(_ request: Request, depth: Int = 0, parent: WebURL? = nil) -> [UInt8] {
         var request = request
         if request.meta[metaKey] != nil { request.meta[metaKey] = nil }
+        request.work?.source = []
         var writer = RowWriter(capacity: 256)
         FrontierRow(node: 0, identity: nil, depth: depth, priority: 0, request: request, parent: parent)
             .write(to: &writer)

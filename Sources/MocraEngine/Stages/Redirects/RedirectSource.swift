@@ -1,0 +1,67 @@
+import MocraFastPath
+
+/// The request whose temporary redirect has led to a URL with a query. It travels in `RequestWork.source`, so
+/// it survives a restart and reaches other shards.
+///
+/// ```
+/// renewals (1 byte) | time of the redirect (signed ms) | a `FrontierRow` (bytes)
+/// ```
+struct RedirectSource {
+    /// How often the request has been repeated for a new target.
+    var renewals: UInt8 = 0
+    var redirectedAt: WallClockInstant
+    private var row: FrontierRow
+
+    init(_ page: PendingRequest, at now: WallClockInstant) {
+        var request = page.request
+        request.work?.source = []
+        row = FrontierRow(node: 0, depth: 0, priority: 0, request: request, redirectChain: page.redirectChain)
+        redirectedAt = now
+    }
+
+    /// Nil if the page has none, or has only copied it from another request.
+    init?(of page: PendingRequest) {
+        guard let bytes = page.request.work?.source, !bytes.isEmpty,
+            let source = unsafe try? RedirectSource(bytes.span.bytes),
+            case let url = source.row.request.url,
+            url == page.request.url || page.redirectChain.contains(url)
+        else { return nil }
+        self = source
+    }
+
+    private init(_ bytes: RawSpan) throws(RowError) {
+        var reader = RowReader(bytes)
+        renewals = try reader.byte()
+        redirectedAt = WallClockInstant(milliseconds: try reader.signed())
+        row = try FrontierRow(try reader.part(try reader.count()))
+    }
+
+    var bytes: [UInt8] {
+        var (request, writer) = (RowWriter(), RowWriter())
+        row.write(to: &request)
+        writer.byte(renewals)
+        writer.signed(redirectedAt.milliseconds)
+        writer.blob(request.bytes)
+        return writer.bytes
+    }
+
+    /// `RequestWork.level` of the request itself.
+    var level: UInt8 { row.request.work?.level ?? 0 }
+
+    /// False for the request itself, while it is repeated.
+    func hasLed(to page: PendingRequest) -> Bool { page.redirectChain.count > row.redirectChain.count }
+
+    /// The request again, in place of its target.
+    func renewal(of target: PendingRequest) -> PendingRequest {
+        var (source, page) = (self, target)
+        source.renewals += 1
+        page.request = row.request
+        page.redirectChain = row.redirectChain
+        page.request.dontFilter = true
+        var work = page.request.work ?? RequestWork()
+        work.traits.insert(.urgent)
+        work.source = source.bytes
+        page.request.work = work
+        return page
+    }
+}

@@ -1,0 +1,131 @@
+"""Temporary redirects to URLs that expire."""
+
+import collections
+import itertools
+import time
+
+import pytest
+from Content.sites import FAST, Reply, links, read_items, run
+
+pytestmark = pytest.mark.reachability
+
+FILES = 6
+OUTPUT = (*FAST, "-o", "rows.jsonl", "--state", "state")
+
+
+class Downloads:
+    """A host whose links redirect to a store. `serve` gets the file's number and its signature's serial."""
+
+    def __init__(self, lab, serve, status=302):
+        self.serve, self.status = serve, status
+        self.asked, self.events = collections.Counter(), []
+        self.store_robots = Reply(status=404)
+        self.store = lab.serve(self.blob, "127.0.3.2").base_url
+        self.url = lab.serve(self.link, "127.0.3.1").base_url
+        self.urls = [f"{self.url}/{number}" for number in range(FILES)]
+
+    def link(self, request):
+        if not request.path[1:].isdigit():
+            return links(*self.urls) if request.path == "/" else Reply(status=404)
+        number = int(request.path[1:])
+        self.asked[number] += 1
+        self.events.append("link")
+        location = f"{self.store}/{number}?{self.asked[number]}"
+        return Reply(status=self.status, headers={"Location": location})
+
+    def blob(self, request):
+        if request.path == "/robots.txt":
+            return self.store_robots
+        self.events.append("file")
+        return self.serve(*map(int, request.path[1:].split("?")))
+
+
+def slow_file():
+    time.sleep(0.4)
+    return Reply("file")
+
+
+def expiring(status):
+    """The first file takes so long that the first signature of the second one expires."""
+
+    def serve(number, serial):
+        time.sleep(1 if number == 0 else 0)
+        return Reply(status=status) if (number, serial) == (1, 1) else Reply("file")
+
+    return serve
+
+
+def listed(lab, site, *flags, code=0):
+    (lab.directory / "list.txt").write_text("\n".join(site.urls))
+    run(lab, "crawl", "--from", "list.txt", "--list", *OUTPUT, *flags, code=code)
+    return sorted(read_items(lab.directory / "rows.jsonl"), key=lambda row: row["input"])
+
+
+def test_a_source_waits_while_its_targets_pile_up(lab):
+    site = Downloads(lab, lambda *_: slow_file())
+    assert [row["status"] for row in listed(lab, site)] == [200] * FILES
+    assert max(itertools.accumulate(1 if event == "link" else -1 for event in site.events)) <= 3
+
+
+def test_a_source_does_not_wait_for_a_paused_host(lab):
+    site = Downloads(lab, lambda *_: Reply("file"))
+    site.store_robots = Reply(status=503, headers={"Retry-After": "3600"})
+    listed(lab, site, "--patience", "0", code=1)
+    assert site.events == ["link"] * FILES
+
+
+@pytest.mark.parametrize("status", [400, 401, 403, 410])
+def test_an_expired_target_is_renewed_and_its_input_has_one_row(lab, status):
+    site = Downloads(lab, expiring(status))
+    rows = listed(lab, site)
+    assert [(row["status"], row["redirect_chain"]) for row in rows] == [(200, [url]) for url in site.urls]
+    assert site.asked == {**dict.fromkeys(range(FILES), 1), 1: 2}
+
+
+@pytest.mark.parametrize("storage", [["--no-state"], ["--state", "state"]])
+def test_a_site_crawl_has_one_item_for_a_source_that_was_asked_twice(lab, storage):
+    site = Downloads(lab, expiring(403))
+    run(lab, "crawl", site.url, "--allow-host", "127.0.3.2", *FAST, *storage, "-o", "rows.jsonl")
+    statuses = collections.Counter(row["status"] for row in read_items(lab.directory / "rows.jsonl"))
+    assert statuses == {200: 1 + FILES, 302: FILES}
+
+
+@pytest.mark.parametrize(("redirect", "status"), [(301, 403), (302, 404)])
+def test_a_permanent_redirect_or_another_status_is_not_renewed(lab, redirect, status):
+    site = Downloads(lab, expiring(status), redirect)
+    assert listed(lab, site)[1]["status"] == status
+    assert max(site.asked.values()) == 1
+
+
+def test_a_target_that_has_broken_is_renewed_at_most_twice(lab):
+    seen = set()
+
+    def serve(number, serial):
+        is_first = (number, serial) not in seen
+        seen.add((number, serial))
+        return Reply("half", length=100) if is_first else Reply(status=403)
+
+    site = Downloads(lab, serve)
+    site.urls = site.urls[:1]
+    assert [row["status"] for row in listed(lab, site, code=1)] == [403]
+    assert site.asked == {0: 3}
+
+
+def test_a_host_that_refuses_fresh_targets_gets_few_renewals(lab):
+    def serve(*_):
+        time.sleep(0.35)
+        return Reply(status=403)
+
+    site = Downloads(lab, serve)
+    site.urls = [f"{site.url}/{number}" for number in range(10)]
+    assert [row["status"] for row in listed(lab, site, code=1)] == [403] * 10
+    assert sum(site.asked.values()) <= 18
+
+
+def test_a_target_that_expires_while_the_crawl_is_stopped_is_renewed(lab):
+    site = Downloads(lab, lambda _, serial: Reply(status=403) if serial == 1 else Reply("file"))
+    site.urls = site.urls[:1]
+    assert listed(lab, site, "--max-pages", "1", code=4) == []
+    time.sleep(0.6)
+    run(lab, "crawl", "--resume", "state", "--max-pages", "-")
+    assert [row["status"] for row in read_items(lab.directory / "rows.jsonl")] == [200]
