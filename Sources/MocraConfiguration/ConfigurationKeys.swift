@@ -317,6 +317,10 @@ extension EngineConfiguration {
             "How long to wait for our own resolver, network or proxy. A command then stops resumably, and a"
                 + " cluster moves the node's work. 0 means no limit."),
         ConfigurationKey(
+            "crawler.patience", .optionalNumber(\.crawler.patienceMs, 0...(30 * 86_400_000), .seconds),
+            "How long to wait for failing hosts once the others are done. By default, a host gets between a"
+                + " minute and an hour."),
+        ConfigurationKey(
             "crawler.idle_stop_secs", .number(\.crawler.idleStopMs, 0...(365 * 86_400_000), .seconds),
             "Stop the node after it has been idle for this long. 0 means never."),
         ConfigurationKey(

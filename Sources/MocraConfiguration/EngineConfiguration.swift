@@ -224,6 +224,9 @@ public struct CrawlerConfiguration: Sendable, Equatable {
     /// How long a run waits for this machine's resolver, network or proxy before it ends as `suspended`. On a
     /// node it keeps waiting, and a cluster may then move it. 0 disables the limit. Units: milliseconds.
     public var outageMaxMs: Int = 900_000
+    /// How long a run waits for failing hosts once the others are done. With nil, that depends on the host.
+    /// Units: milliseconds.
+    public var patienceMs: Int?
     /// Maximum concurrent runs on a node.
     public var taskConcurrency = 8
     /// A node exits after it has been idle for this long; 0 disables that. Units: milliseconds.

@@ -40,7 +40,7 @@ struct ConfigurationTests {
             ("frontier.max_depth", "-", nil), ("frontier.max_pages", "-", nil),
             ("frontier.max_pages_per_host", "-", nil), ("frontier.max_bytes_per_host", "-", "bytes"),
             ("frontier.max_pages_per_domain", "-", nil), ("frontier.max_bytes", "-", "bytes"),
-            ("frontier.max_time_per_host", "-", "s"),
+            ("frontier.max_time_per_host", "-", "s"), ("crawler.patience", "-", "s"),
             ("frontier.strategy", "breadth", nil), ("frontier.trap_guard", "true", nil),
             ("frontier.memory_budget_mb", "-", nil),
             ("frontier.max_url_length", "2048", "bytes"), ("crawler.request_max_retries", "3", nil),
@@ -88,7 +88,7 @@ struct ConfigurationTests {
     @Test func `each expected configuration key is declared once, and no other`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
-        #expect(names.count == 198)
+        #expect(names.count == 199)
     }
 
     @Test(arguments: [("8Mbit", 1_000_000), ("1.5Mbit", 187_500), ("0.5MB", 500_000), ("1.2.3MB", nil)])

@@ -35,6 +35,7 @@ package enum Bottleneck: UInt8, Sendable, CaseIterable {
 
     private var texts: (name: String, remedy: String) {
         let (spread, unchangeable) = ("crawl more hosts at once", "no setting changes that")
+        let patience = "--patience sets how long the crawl waits, and --max-time ends it"
         return switch self {
         case .sink: ("an output", "use a faster disk or server, or a cheaper format")
         case .store: ("the state's disk", "put the state directory on a faster disk")
@@ -62,8 +63,8 @@ package enum Bottleneck: UInt8, Sendable, CaseIterable {
                 "raise politeness.per_address_concurrency if the server allows it"
             )
         case .rateLimit: ("the rate that the sites accept", "\(unchangeable), so \(spread)")
-        case .backoff: ("failing or refusing hosts", "\(unchangeable); --max-time ends the wait")
-        case .retryAfter: ("a host's Retry-After", "\(unchangeable); --max-time ends the wait")
+        case .backoff: ("failing or refusing hosts", patience)
+        case .retryAfter: ("a host's Retry-After", patience)
         }
     }
 }

@@ -50,9 +50,11 @@ extension FrontierMachine {
         let cause: Bottleneck = now.milliseconds(to: instant) > ownMs ? .retryAfter : .politeness
         let reason: Bottleneck = known.pauseMs > 0 && !isAsked ? .backoff : cause
         hosts.restore(host, known, blockedUntil: instant, for: reason)
-        if isAsked {
-            let failure = FetchFailure(
-                kind: .http503, message: "it sent Retry-After earlier", isRetryable: true)
+        if reason == .retryAfter { hosts[host].hasSentRetryAfter = true }
+        if isAsked || now.milliseconds(to: instant) > max(ownMs, sites.failureBudget?.patienceMs ?? .max) {
+            let message =
+                reason == .retryAfter ? "it sent Retry-After earlier" : "it refused requests earlier"
+            let failure = FetchFailure(kind: .http503, message: message, isRetryable: true)
             sites.failed(host, &hosts[host], failure, now, isNewPage: false)
         }
         reschedule(host)
@@ -85,11 +87,18 @@ extension FrontierMachine {
 
     /// Gives up the hosts whose failure budget is used up. Call it once a second.
     ///
-    /// - Parameter isBusy: Whether other hosts have work, or the lane cannot work at all.
-    mutating func abandonExpiredHosts(isBusy: Bool, at now: LoopInstant) -> [AbandonedHost] {
+    /// - Parameters:
+    ///   - isBusy: Whether other hosts have work, or the lane cannot work at all.
+    ///   - queued: The run's queued URLs, if it has a store.
+    mutating func abandonExpiredHosts(isBusy: Bool, queued: Int? = nil, at now: LoopInstant)
+        -> [AbandonedHost]
+    {
         if isBusy { sites.failureBudget?.busy(until: now) }
         var abandoned: [AbandonedHost] = []
-        for host in sites.failureBudget?.expired(hosts, at: now) ?? [] {
+        let settled = ledger.done + ledger.dead
+        let expired = sites.failureBudget?.expired(
+            hosts, lane: lane, settled: settled, queued: queued, at: now)
+        for host in expired ?? [] {
             let tickets = exchange(&hosts[host].tickets, with: []).map(\.ticket)
             guard var failure = hosts[host].trouble?.last,
                 !tickets.isEmpty || hosts[host].politeness.active > 0 || hosts[host].isAnyWaiting(table)

@@ -66,9 +66,11 @@ extension FrontierMachine {
         return sites.amend(step, of: table[id], &hosts[host], after: response, at: now)
     }
 
-    /// As `SiteMachine.retryMs`.
-    func retryMs(_ waitMs: Int, of id: RequestID, at now: LoopInstant) -> Int {
-        sites.retryMs(waitMs, retries: table[id].retries, hosts[table[id].host], at: now)
+    /// As `SiteMachine.retry`.
+    func planRetry(of id: RequestID, afterMs waitMs: Int, at now: LoopInstant)
+        -> (afterMs: Int, cause: RetryCause)
+    {
+        sites.retry(afterMs: waitMs, retries: table[id].retries, hosts[table[id].host], at: now)
     }
 
     /// As `fetchEnded`, for a page that was served without contacting its host. No delay follows.

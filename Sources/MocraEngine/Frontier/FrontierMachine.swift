@@ -176,7 +176,10 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         notBefore: LoopInstant? = nil
     ) {
         let host = hostIndex(of: candidate.url)
-        if hosts[host].origins.isEmpty { sites.failureBudget?.add(host: candidate.url.host) }
+        let (role, isStart) = (hosts[host].role, candidate.subject.parent == nil)
+        if role == .unknown || role == .other && isStart {
+            hosts[host].role = sites.failureBudget?.add(candidate.url, isStart: isStart) ?? .other
+        }
         let origin = hosts[host].originIndex(
             of: candidate.url, obeysRobots: limits.obeysRobots && candidate.obeysRobots)
         let id = table.insert(RequestEntry(candidate, host: host, origin: origin, tries))
@@ -394,6 +397,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     {
         let host = hostIndex(of: url)
         hosts[host].politeness.block(until: instant, for: reason)
+        if reason == .retryAfter { hosts[host].hasSentRetryAfter = true }
         reschedule(host)
     }
 
@@ -437,14 +441,25 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         return sites.isGroupRefusal(response, from: &hosts[host], tries, at: now)
     }
 
-    /// As `furtherRobotsRetry`, after a network error of an origin that has responded before.
+    /// Notes a provisional failure of a robots.txt. Its retries end sooner than the default failure budget.
+    mutating func robotsFailed(_ failure: FetchFailure, host: Int, startedAt: LoopInstant) {
+        hosts[host].noteFailure(failure, startedAt: startedAt)
+        if sites.failureBudget?.patienceMs != nil { sites.failureBudget?.failed(host) }
+    }
+
+    /// As `furtherRobotsRetry`, after a network error. By default, only an origin that has responded before
+    /// gets one.
     mutating func robotsRetry(after failure: FetchFailure, _ ticket: RobotsTicket, startedAt: LoopInstant)
         -> OriginRobotsMachine.Step?
     {
-        let host = hostIndex(of: ticket.url)
-        guard failure.isRetryable, ticket.hasFailedWithStatus else { return nil }
+        let (host, now) = (hostIndex(of: ticket.url), LoopInstant.now())
+        let isExtended = sites.failureBudget?.isExtended == true && !ticket.isRefresh
+        guard failure.isRetryable, ticket.hasFailedWithStatus || isExtended else { return nil }
         sites.failed(host, &hosts[host], failure, startedAt, isNewPage: false)
-        return furtherRobotsRetry(ticket, at: .now())
+        guard ticket.hasFailedWithStatus || sites.failureBudget?.keeps(hosts[host], at: now) == true else {
+            return nil
+        }
+        return furtherRobotsRetry(ticket, at: now)
     }
 
     /// Another attempt for a robots.txt whose retries are used up, if the failure budget has one.

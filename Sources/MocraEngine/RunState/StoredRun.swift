@@ -204,7 +204,7 @@ package final class StoredRun: Sendable {
     /// Queues the requests of dead letters again, each exactly once; the next start fetches them.
     package func requeue(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange {
         guard let writer else { throw .readOnly(path: store.path, reason: "it was opened read-only") }
-        return try await letters.requeue(ids, by: writer) {
+        let change = try await letters.requeue(ids, by: writer) {
             [frontier, store, opening] letter, batch throws(StoreError) in
             let carrier = letter.carrier
             guard let node = opening.modules.number(module: carrier.module, node: carrier.node) else {
@@ -215,6 +215,12 @@ package final class StoredRun: Sendable {
             }
             try DeadLetterWriter(frontier).requeue(letter, node: node, &batch)
         }
+        if !change.done.isEmpty, try !hasFailedURLs() { try await removeFailureWarnings(writer) }
+        return change
+    }
+
+    private func removeFailureWarnings(_ writer: StoreWriter) async throws(StoreError) {
+        try await writer.commit { [frontier] in FailedURLs(frontier: frontier).removeWarnings(&$0) }
     }
 
     /// Whether `retryFailed` has anything to queue.
@@ -233,6 +239,7 @@ package final class StoredRun: Sendable {
             }
             last = keys.last
         }
+        if count > 0 { try await removeFailureWarnings(writer) }
         return count + (try await requeue(try letters.transientIDs())).done.count
     }
 

@@ -37,6 +37,10 @@ struct PlantedWeb {
         case outage(ms: Range<Int>, status: Int = 503)
         /// Returns 503 with Retry-After for an hour, for the pages or also for robots.txt.
         case maintenance(ofRobots: Bool)
+        /// Returns 429 during this time, with a Retry-After until its end.
+        case pauses(ms: Range<Int>)
+        /// Accepts no connection during this time.
+        case unreachable(ms: Range<Int>)
         /// One page in eight always returns 429.
         case refusesSomePages
         case timesOut(share: Double)
@@ -60,7 +64,8 @@ struct PlantedWeb {
         var isHealthy: Bool {
             switch fault {
             case .always, .hangs, .resets, .dropsSYNs, .maintenance: false
-            case .random, .outage, .lossy, .refusesSomePages, .timesOut, .slows, nil: true
+            case .random, .outage, .lossy, .refusesSomePages, .timesOut, .slows, .pauses, .unreachable, nil:
+                true
             }
         }
     }

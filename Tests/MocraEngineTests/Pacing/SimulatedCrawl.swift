@@ -78,7 +78,7 @@ final class SimulatedCrawl {
     var limitedBy: Bottleneck? { lanes.reduce(into: BottleneckHistory()) { $0.add($1.history) }.main }
 
     /// Runs until every page has ended, or for two hours.
-    init(_ web: PlantedWeb, seed: UInt64 = 1) throws {
+    init(_ web: PlantedWeb, seed: UInt64 = 1, patienceMs: Int? = nil) throws {
         self.web = web
         random = SeededRandom(seed: seed)
         link = SimulatedLink(web, at: start)
@@ -92,7 +92,7 @@ final class SimulatedCrawl {
         let places = AddressLimiters(fetchesMax: .max)
         var sites = SiteMachine(limits)
         sites.rateGroups = web.adapts ? RateGroups() : nil
-        sites.failureBudget = FailureBudget()
+        sites.failureBudget = FailureBudget(patienceMs: patienceMs)
         lanes = (0..<web.lanes).map { Lane(FrontierMachine(limits, places: places, lane: $0), of: web.lanes) }
         for lane in lanes { lane.frontier.sites = sites }
         for (index, site) in web.sites.enumerated() {
@@ -260,6 +260,12 @@ final class SimulatedCrawl {
         case .maintenance:
             status = 503
             retryAfterMs = 3_600_000
+        case .pauses(let range):
+            guard range.contains(elapsedMs) else { break }
+            status = 429
+            retryAfterMs = range.upperBound - elapsedMs
+        case .unreachable(let range):
+            if range.contains(elapsedMs) { return after(ms: 5_000) { self.fail(fetch, .timeoutConnect) } }
         case .refusesSomePages: if Int(fetch.entry.url.path.dropFirst()) == 1 + index % 8 { status = 429 }
         case .timesOut(let share):
             if chance < share { return after(ms: 15_000) { self.fail(fetch, .timeoutFirstByte) } }
@@ -342,8 +348,8 @@ final class SimulatedCrawl {
             if blocksHost {
                 lane.frontier.block(hostOf: fetch.entry.url, until: now.advanced(byMs: ms), for: .backoff)
             }
-            let waitMs = lane.frontier.retryMs(ms, of: fetch.id, at: now)
-            lane.frontier.retry(fetch.id, notBefore: now.advanced(byMs: waitMs))
+            let (waitMs, cause) = lane.frontier.planRetry(of: fetch.id, afterMs: ms, at: now)
+            lane.frontier.retry(fetch.id, notBefore: now.advanced(byMs: waitMs), after: cause)
         case .retryLocally(let ms):
             lane.frontier.retry(fetch.id, notBefore: now.advanced(byMs: ms), after: .machine)
         case .parse:

@@ -121,6 +121,49 @@ struct SitePaceTests {
         #expect(crawl.abandoned.map { $0.retryAt != nil } == [true])
     }
 
+    @Test(arguments: [(20, true), (5, false)])
+    func `a Retry-After is awaited if its hosts hold most of the job`(shops: Int, isAwaited: Bool) throws {
+        var web = PlantedWeb(delayMs: 1_000, lanes: 2)
+        web.add(shops, pages: 21, platform: "shops") { _ in .pauses(ms: 500..<100_000) }
+        web.add(200, pages: 1)
+        let crawl = try SimulatedCrawl(web)
+        #expect(crawl.arrivalsMs.count == 200 + shops * (isAwaited ? 21 : 1))
+        #expect(crawl.earlyRequests == 0)
+    }
+
+    @Test(arguments: [PlantedWeb.Fault.pauses(ms: 8_000..<40_000), .outage(ms: 8_000..<600_000)])
+    func `a short patience gives up even a crawl's only site`(fault: PlantedWeb.Fault) throws {
+        var web = PlantedWeb(delayMs: 1_000)
+        web.add(1, pages: 40) { _ in fault }
+        let crawl = try SimulatedCrawl(web, patienceMs: 10_000)
+        #expect(crawl.elapsedMs <= 25_000)
+        #expect(crawl.abandoned.count == 1)
+    }
+
+    @Test(
+        arguments: [
+            PlantedWeb.Fault.pauses(ms: 0..<1_800_000), .outage(ms: 0..<5_400_000),
+            .outage(ms: 0..<1_800_000, status: 502), .unreachable(ms: 0..<1_800_000),
+        ], [1, 10])
+    func `a long patience outlasts the retries and the circuit breaker`(fault: PlantedWeb.Fault, pages: Int)
+        throws
+    {
+        var web = PlantedWeb(delayMs: 1_000, lanes: 2)
+        web.add(30, pages: 1)
+        web.add(1, pages: pages) { _ in fault }
+        let crawl = try SimulatedCrawl(web, patienceMs: 6_600_000)
+        #expect(crawl.arrivalsMs.count == 30 + pages)
+        #expect(crawl.earlyRequests == 0)
+    }
+
+    @Test(arguments: [PlantedWeb.Fault.always(status: 503), .always(status: 500), .dropsSYNs])
+    func `a long patience ends on time`(fault: PlantedWeb.Fault) throws {
+        var web = PlantedWeb(delayMs: 1_000)
+        web.add(1, pages: 1)
+        web.add(1, pages: 10) { _ in fault }
+        #expect((590_000..<640_000).contains(try SimulatedCrawl(web, patienceMs: 600_000).elapsedMs))
+    }
+
     @Test func `a host keeps its queue through its Retry-After while a slow site has work`() throws {
         var web = PlantedWeb(lanes: 2)
         web.add(1, pages: 400, latencyMs: 10_000)

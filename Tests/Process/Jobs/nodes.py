@@ -74,6 +74,17 @@ def test_the_environment_never_moves_a_crawl(lab):
 
 @pytest.mark.variants
 @pytest.mark.parametrize("place", ["node", "shards"])
+def test_a_job_has_a_patience_within_that_of_its_node(lab, place):
+    closed = Reply(status=503, headers={"Retry-After": "3600"})
+    url = lab.serve(lambda request: closed if request.path == "/" else Reply(status=404)).base_url
+    fleet = Fleet(lab, {"crawler": {"patience": "2h"}}, **PLACES[place])
+    assert "crawler.patience" in fleet.submit(url, "--patience", "3h").stderr
+    done = fleet.submit(url, "--patience", "1s", "--json")
+    assert "hosts_abandoned" in [warning["code"] for warning in json.loads(done.stdout)["warnings"]]
+
+
+@pytest.mark.variants
+@pytest.mark.parametrize("place", ["node", "shards"])
 def test_a_job_ends_at_its_time_limit(lab, place):
     web, fleet = Web(lab, hosts=1, pages=500), Fleet(lab, **PLACES[place])
     done = fleet.submit(web.url(), "--delay", "100", "--max-time", "2s", "--json")

@@ -4,7 +4,7 @@ import json
 import time
 
 import pytest
-from Reachability.network import FAST, Reply, Site, redirect, rows, run, write_list
+from Reachability.network import FAST, Crawl, Reply, Site, free_port, redirect, rows, run, sites, write_list
 
 pytestmark = pytest.mark.reachability
 
@@ -44,6 +44,74 @@ def test_a_site_whose_robots_txt_is_on_another_host_is_still_the_only_one(lab):
     site = Site(lab, {"/robots.txt": redirect(cdn.url + "/robots.txt"), "/": CLOSED})
     done = run(lab, "crawl", site.url, *FAST, "-o", "rows.jsonl", "--max-time", "9", code=4)
     assert "hosts_abandoned" not in done.stderr
+
+
+def pause(site, seconds):
+    """The site serves its home page, and refuses the others for that long. Returns the refusals' times."""
+    refusals = []
+
+    def respond(request):
+        if request.path in ("/", "/robots.txt"):
+            return
+        is_closed = not refusals or request.at < refusals[0] + seconds
+        refusals.extend([request.at] * is_closed)
+        closed = Reply(status=429, headers={"Retry-After": str(seconds)})
+        site.pages[request.path] = closed if is_closed else Reply("page")
+
+    site.observers.append(respond)
+    return refusals
+
+
+def shop(lab, number, more=""):
+    return Site(lab, {"/": Reply(sites.links("/a", "/b", "/c").body + more)}, f"127.0.4.{number}")
+
+
+@pytest.mark.parametrize("flag", ["--assets", "--one-hop"])
+def test_a_site_with_a_logo_or_a_link_elsewhere_is_still_the_only_one(lab, flag):
+    cdn = Site(lab, {}, "127.0.3.1")
+    others = "".join(f'<img src="{cdn.url}/{n}.png"><a href="{cdn.url}/{n}">x</a>' for n in range(9))
+    site = shop(lab, 1, others)
+    pause(site, 90)
+    done = run(lab, "crawl", site.url, flag, *FAST, "-o", "site.warc.gz", "--max-time", "7", code=4)
+    assert len(cdn.requests) > 9 and "hosts_abandoned" not in done.stderr
+
+
+def test_a_job_waits_when_twenty_shops_ask_most_of_it_to(lab):
+    shops = [shop(lab, number) for number in range(1, 21)]
+    refusals = [pause(site, 90) for site in shops]
+    done = run(lab, "crawl", *(site.url for site in shops), *FAST, "--max-time", "7", code=4)
+    assert [len(each) for each in refusals] == [1] * 20
+    assert "hosts_abandoned" not in done.stderr and "--patience" in done.stderr
+
+
+def test_a_short_patience_ends_even_the_only_site_and_a_later_pass_ends_the_warning(lab):
+    site = shop(lab, 1)
+    refusals = pause(site, 9)
+    flags = [*FAST, "-o", "rows.jsonl", "--state", "state", "--json"]
+    first = json.loads(run(lab, "crawl", site.url, *flags, "--patience", "1s", code=3).stdout)
+    [warning] = first["warnings"]
+    assert warning["code"] == "hosts_abandoned" and "--patience" in warning["remedy"]
+    again = run(lab, "crawl", "--resume", "state", "--retry-failed", "--patience", "1m", "--json")
+    assert len(refusals) == 1 and [row["status"] for row in rows(lab)] == [200] * 4
+    assert json.loads(again.stdout)["warnings"] == []
+
+
+def test_a_long_patience_waits_for_one_host_of_many(lab):
+    up, down = Site(lab, {"/": Reply("up")}), Site(lab, {"/": CLOSED}, "127.0.3.1")
+    inputs = write_list(lab, [up.url + "/", up.url + "/other", down.url + "/"])
+    run(lab, "crawl", "--from", inputs, *LIST, "--patience", "2h", "--max-time", "7", code=4)
+    assert len(rows(lab)) == 2
+
+
+@pytest.mark.slow
+def test_a_long_patience_waits_for_a_host_that_refuses_connections(lab):
+    up, port = Site(lab, {"/": Reply("up")}), free_port()
+    inputs = write_list(lab, [up.url, f"http://127.0.3.1:{port}/"])
+    crawl = Crawl(lab, "--from", inputs, *LIST, "--patience", "10m")
+    time.sleep(70)
+    Site(lab, {"/": Reply("back")}, "127.0.3.1", port=port)
+    crawl.finish()
+    assert [row["status"] for row in rows(lab)] == [200, 200]
 
 
 @pytest.mark.slow

@@ -42,6 +42,9 @@ struct HostMachine: Sendable {
     var served: UInt8 = 0
     /// Whether it has returned any status, for a page or a robots.txt.
     var hasResponded: Bool = false
+    var role: HostRole = .unknown
+    /// Whether it has sent a Retry-After since its last success.
+    var hasSentRetryAfter: Bool = false
     /// Nil unless its last request failed or was refused.
     var trouble: HostTrouble?
     /// Response timeouts in a row. Nil unless `FrontierLimits.failsHostsEarly` is set.

@@ -9,10 +9,11 @@ struct HostTrouble: Sendable {
     var pages: Int = 0
 }
 
-/// Bounds the time for which a crawl of several sites waits for a failing host.
+/// Bounds the time for which a crawl waits for a failing host.
 ///
-/// The host keeps its queue while any other has work, and for a minute more. One that has served several
-/// pages gets an hour. Each lane has a copy.
+/// The host keeps its queue while any other has work, and for a minute more. It gets an hour if it has served
+/// several pages, or if the user's own hosts have asked most of the crawl to wait. The only site of the seeds
+/// has no such bound. A configured patience replaces all of that. Each lane has a copy.
 struct FailureBudget: Sendable {
     /// The pages or redirects that earn a host the hour.
     static let provenPages: UInt8 = 5
@@ -21,39 +22,61 @@ struct FailureBudget: Sendable {
     private static let graceMs: Int = 3_000
     /// How much longer a host that has responded before may take for that try.
     private static let lastTryMs: Int = 20_000
+    /// The shortest wait that `fit` leaves.
+    private static let fittedMsMin: Int = graceMs + 2_000
 
     private final class Shared: Sendable {
         let busyUntil: Atomic<UInt64> = Atomic(0)
-        let firstSite: Atomic<UInt64> = Atomic(0)
-        let hasSeveralSites: Atomic<Bool> = Atomic(false)
+        let otherShardsBusyUntil: Atomic<UInt64> = Atomic(0)
     }
 
-    /// False for a shard, whose hosts may wait while other shards work. It only waits for robots.txt.
+    /// False for a shard without a configured patience. It only waits for robots.txt.
     let abandonsHosts: Bool
+    /// `crawler.patience`.
+    let patienceMs: Int?
+    /// The role that a URL gives its host. `isStart` is true for a seed, an input and their redirects.
+    var role: @Sendable (WebURL, _ isStart: Bool) -> HostRole = { $1 ? .named : .other }
     /// The indices of the hosts that may have a `HostTrouble`.
     private var failing: Set<Int> = []
     private let shared: Shared = Shared()
+    private let stakes: CrawlStakes
     private var ownBusyUntil: LoopInstant = LoopInstant(nanoseconds: 0)
+    /// As `CrawlStakes.isMostAsked` said last.
+    private var isMostAsked: Bool = false
 
-    init(abandonsHosts: Bool = true) { self.abandonsHosts = abandonsHosts }
-
-    /// False for a shard, and for a crawl's only site, which both get the retry policy's patience.
-    var applies: Bool { abandonsHosts && shared.hasSeveralSites.load(ordering: .relaxed) }
-
-    /// Until when the crawl counts as making progress.
-    var progressUntil: LoopInstant {
-        busyUntil.nanoseconds > 0 ? busyUntil.advanced(byMs: Self.graceMs) : busyUntil
+    init(abandonsHosts: Bool = true, patienceMs: Int? = nil, settledEarlier: Int = 0) {
+        self.abandonsHosts = abandonsHosts || patienceMs != nil
+        self.patienceMs = patienceMs
+        stakes = CrawlStakes(settledEarlier: settledEarlier)
     }
 
-    private var busyUntil: LoopInstant {
+    /// False for a shard and for a crawl of one host, which by default get the retry policy's patience.
+    var applies: Bool { abandonsHosts && (patienceMs != nil || stakes.hasSeveralSites) }
+
+    /// Whether the configured patience may outlast a URL's retries and the circuit breaker.
+    var isExtended: Bool { patienceMs ?? 0 > Self.waitMs }
+
+    /// Whether a host's time depends on the work of other shards.
+    var awaitsOtherShards: Bool { patienceMs != nil && !failing.isEmpty }
+
+    /// Until when this process counts as making progress.
+    var progressUntil: LoopInstant { Self.withGrace(localBusyUntil) }
+
+    private var localBusyUntil: LoopInstant {
         max(ownBusyUntil, LoopInstant(nanoseconds: shared.busyUntil.load(ordering: .relaxed)))
     }
 
-    func add(host: Substring) {
-        guard !shared.hasSeveralSites.load(ordering: .relaxed) else { return }
-        let site = host.dropFirst(host.hasPrefix("www.") ? 4 : 0).stableHash | 1
-        let first = shared.firstSite.compareExchange(expected: 0, desired: site, ordering: .relaxed).original
-        if first != 0, first != site { shared.hasSeveralSites.store(true, ordering: .relaxed) }
+    private var busyUntil: LoopInstant {
+        max(localBusyUntil, LoopInstant(nanoseconds: shared.otherShardsBusyUntil.load(ordering: .relaxed)))
+    }
+
+    // MARK: Events
+
+    /// Counts the host of a queued URL, and returns its role.
+    func add(_ url: WebURL, isStart: Bool) -> HostRole {
+        let role = role(url, isStart)
+        stakes.add(url.host, as: role)
+        return role
     }
 
     mutating func failed(_ host: Int) { if abandonsHosts { failing.insert(host) } }
@@ -61,58 +84,110 @@ struct FailureBudget: Sendable {
     /// The crawl has other work, or cannot work at all, so this time counts against nobody.
     mutating func busy(until instant: LoopInstant) { ownBusyUntil = max(ownBusyUntil, instant) }
 
-    func hasOtherWork(at now: LoopInstant) -> Bool {
-        shared.hasSeveralSites.load(ordering: .relaxed) && now < progressUntil
-    }
-
-    /// Shortens a wait of our own choosing, so that a host which has responded is tried as its time ends.
-    func fit(_ waitMs: Int, _ host: HostMachine, at now: LoopInstant) -> Int {
-        guard applies, host.hasResponded, let end = deadline(of: host) else { return waitMs }
-        return min(waitMs, max(now.milliseconds(to: end), Self.graceMs + 2_000))
-    }
-
-    /// Lengthens the wait before a page's last retry, so that a failing host has had its minute by then.
-    func spread(_ waitMs: Int, _ host: HostMachine, at now: LoopInstant) -> Int {
-        // One or two pages that fail on a working site say nothing about their host.
-        guard applies, host.hasResponded, let trouble = host.trouble, host.served == 0 || trouble.pages >= 3
-        else { return waitMs }
-        let end = (host.isProven ? trouble.since : max(trouble.since, busyUntil)).advanced(byMs: Self.waitMs)
-        return max(waitMs, min(now.milliseconds(to: end), Self.waitMs))
-    }
-
-    /// When to ask again for a robots.txt that has used up its retries on server errors. Nil after about an
-    /// hour, or half of that in a shard.
-    func robotsRetryMs(afterRetries retries: Int, _ host: HostMachine, at now: LoopInstant) -> Int? {
-        guard 1..<(abandonsHosts ? 66 : 36) ~= retries else { return nil }
-        return fit(retries < 8 ? Self.waitMs / 2 : Self.waitMs, host, at: now)
+    /// As `busy`, from any thread. It is no progress of this shard, or two would keep each other waiting.
+    func otherShardsBusy(until instant: LoopInstant) {
+        _ = shared.otherShardsBusyUntil.max(instant.nanoseconds, ordering: .relaxed)
     }
 
     /// Tells the other lanes of this one's progress. Once only failing hosts are left, returns those whose
     /// time is over, or ends before they may be asked again.
-    mutating func expired(_ hosts: HostTable, at now: LoopInstant) -> [Int] {
+    ///
+    /// - Parameters:
+    ///   - settled: The URLs that the lane has done or dead-lettered.
+    ///   - queued: As for `CrawlStakes.isMostAsked`.
+    mutating func expired(_ hosts: HostTable, lane: Int, settled: Int, queued: Int?, at now: LoopInstant)
+        -> [Int]
+    {
         _ = shared.busyUntil.max(ownBusyUntil.nanoseconds, ordering: .relaxed)
-        guard applies, !failing.isEmpty else { return [] }
         failing = failing.filter { hosts[$0].trouble != nil && !hosts[$0].politeness.isLost }
-        return now < progressUntil ? [] : failing.filter { isOver(hosts[$0], at: now) }.sorted()
+        var counts = CrawlStakes.Counts(settled: settled)
+        for index in failing {
+            let urls = hosts[index].waitingCount + hosts[index].politeness.active
+            if Self.hasAsked(hosts[index]) { counts.asked += urls } else { counts.otherFailing += urls }
+        }
+        isMostAsked = stakes.isMostAsked(counts, of: lane, queued: queued)
+        guard applies, now >= Self.withGrace(busyUntil) else { return [] }
+        return failing.filter { isOver(hosts[$0], at: now) }.sorted()
+    }
+
+    // MARK: Queries
+
+    func hasOtherWork(at now: LoopInstant) -> Bool { stakes.hasSeveralSites && now < progressUntil }
+
+    /// Shortens a wait of our own choosing, so that a host which has responded is tried as its time ends.
+    func fit(_ waitMs: Int, _ host: HostMachine, at now: LoopInstant) -> Int {
+        guard applies, host.hasResponded || isExtended, let end = deadline(of: host) else { return waitMs }
+        return min(waitMs, max(now.milliseconds(to: end), Self.fittedMsMin))
+    }
+
+    /// Lengthens the wait before a page's last retry, so that a failing host has had its minute by then.
+    func spread(_ waitMs: Int, _ host: HostMachine, at now: LoopInstant) -> Int {
+        guard applies, host.hasResponded || isExtended, let trouble = host.trouble, Self.isAtFault(host)
+        else { return waitMs }
+        let start = host.isProven && patienceMs == nil ? trouble.since : max(trouble.since, busyUntil)
+        let end = start.advanced(byMs: patienceMs ?? Self.waitMs)
+        return max(waitMs, min(now.milliseconds(to: end), Self.waitMs))
+    }
+
+    /// Whether an extended patience keeps the host for another try, whatever its circuit breaker says.
+    func keeps(_ host: HostMachine, at now: LoopInstant) -> Bool {
+        isExtended && deadline(of: host).map { now.milliseconds(to: $0) > Self.fittedMsMin } == true
+    }
+
+    /// Whether a page's last retry is saved for later, because its host has time left after the next try.
+    func savesLastRetry(at host: HostMachine, afterMs waitMs: Int, now: LoopInstant) -> Bool {
+        (Self.isAtFault(host) || host.hasSentRetryAfter) && keeps(host, at: now.advanced(byMs: waitMs))
+    }
+
+    /// When to ask again for a robots.txt that has used up its retries on server errors. By default it is nil
+    /// after about an hour, or half of that in a shard.
+    func robotsRetryMs(afterRetries retries: Int, _ host: HostMachine, at now: LoopInstant) -> Int? {
+        guard 1..<(isExtended ? .max : abandonsHosts ? 66 : 36) ~= retries else { return nil }
+        return fit(retries < 8 ? Self.waitMs / 2 : Self.waitMs, host, at: now)
+    }
+
+    // MARK: Helpers
+
+    private static func withGrace(_ instant: LoopInstant) -> LoopInstant {
+        instant.nanoseconds > 0 ? instant.advanced(byMs: graceMs) : instant
+    }
+
+    /// One or two pages that fail on a working site say nothing about their host.
+    private static func isAtFault(_ host: HostMachine) -> Bool {
+        host.served == 0 || host.trouble?.pages ?? 0 >= 3
+    }
+
+    private static func hasAsked(_ host: HostMachine) -> Bool { host.role.isOwn && host.hasSentRetryAfter }
+
+    /// Only the budget ends the further retries of a robots.txt, so that alone does not qualify.
+    private func isOnlySite(_ host: HostMachine) -> Bool {
+        patienceMs == nil && host.role.isOwn && stakes.hasOneOwnSite
+            && (host.served > 0 || host.trouble?.pages ?? 0 > 0 || host.hasSentRetryAfter)
+    }
+
+    private func getsHour(_ host: HostMachine) -> Bool {
+        patienceMs == nil && (host.isProven || isOnlySite(host) || isMostAsked && Self.hasAsked(host))
     }
 
     private func isOver(_ host: HostMachine, at now: LoopInstant) -> Bool {
         guard let since = host.trouble?.since, now >= since.advanced(byMs: Self.graceMs),
-            !host.politeness.isHeld(at: now),
-            let end = deadline(of: host)?.advanced(
-                byMs: host.hasResponded && host.isFetching ? Self.lastTryMs : Self.graceMs)
+            !host.politeness.isHeld(at: now), !isOnlySite(host), let deadline = deadline(of: host)
         else { return false }
+        let end = deadline.advanced(
+            byMs: host.hasResponded && host.isFetching ? Self.lastTryMs : Self.graceMs)
+        let isExact = patienceMs != nil && host.politeness.blockReason == .retryAfter
         // The circuit breaker ends the hour of a host that can still be asked.
-        return host.politeness.blockEnd > max(now, end) || !host.isProven && now >= end
+        return host.politeness.blockEnd > max(now, isExact ? deadline.advanced(byMs: 1_000) : end)
+            || !getsHour(host) && now >= end
     }
 
     private func deadline(of host: HostMachine) -> LoopInstant? {
         guard let since = host.trouble?.since else { return nil }
-        if host.isProven { return since.advanced(byMs: HostBreakerMachine.refusalMs) }
+        if getsHour(host) { return since.advanced(byMs: HostBreakerMachine.refusalMs) }
         // A host with a long delay still gets a few tries.
         return max(
             since.advanced(byMs: 4 * host.politeness.askedMs),
-            max(since, busyUntil).advanced(byMs: Self.waitMs))
+            max(since, busyUntil).advanced(byMs: patienceMs ?? Self.waitMs))
     }
 }
 
@@ -122,12 +197,12 @@ extension CrawlWarning {
         guard let retryAt else {
             return CrawlWarning(
                 code: "hosts_abandoned", example: host,
-                cause: "hosts were still failing after all others had finished",
-                remedy: "resume the crawl with --retry-failed")
+                cause: "hosts were still failing when the crawl had no other work left",
+                remedy: "resume the crawl with --retry-failed, and use --patience to wait longer")
         }
         return CrawlWarning(
             code: "hosts_abandoned", subject: host,
-            cause: "its Retry-After forbids requests until \(retryAt), and all other hosts had finished",
-            remedy: "resume the crawl with --retry-failed after that time")
+            cause: "its Retry-After forbids requests until \(retryAt), which is longer than the crawl waits",
+            remedy: "resume the crawl with --retry-failed after that time, or now with a longer --patience")
     }
 }

@@ -58,13 +58,17 @@ struct HostBreakerMachine: Sendable, Equatable {
     }
 
     /// Records an overload: 429, 503, or a transfer that was aborted as too slow.
-    mutating func refused(_ failure: FetchFailure, startedAt: LoopInstant, at now: LoopInstant) {
+    mutating func refused(
+        _ failure: FetchFailure, startedAt: LoopInstant, at now: LoopInstant, mayAbandon: Bool = true
+    ) {
         guard startedAt >= restedAt, loss == nil else { return }
         let (count, since) = refusals > 0 ? (refusals, refusedSince) : (0, now)
         self = HostBreakerMachine()
         refusals = min(count + 1, UInt8(Self.refusalsMax))
         refusedSince = since
-        guard refusals >= Self.refusalsMax, now >= since.advanced(byMs: Self.refusalMs) else { return }
+        guard mayAbandon, refusals >= Self.refusalsMax, now >= since.advanced(byMs: Self.refusalMs) else {
+            return
+        }
         restedAt = now
         loss = failure
         loss?.message = "the host was abandoned after an hour of only 429 or 503: \(failure.message)"
@@ -90,7 +94,8 @@ struct HostBreakerMachine: Sendable, Equatable {
     /// - Parameter isFirst: Whether this was the URL's first attempt. Retries of a few bad pages must not
     ///   open the breaker.
     mutating func failed(
-        _ failure: FetchFailure, startedAt: LoopInstant, isFirst: Bool, at now: LoopInstant
+        _ failure: FetchFailure, startedAt: LoopInstant, isFirst: Bool, at now: LoopInstant,
+        mayAbandon: Bool = true
     ) -> LoopInstant? {
         guard startedAt >= restedAt, loss == nil else { return nil }
         if rests == 0 {
@@ -99,13 +104,13 @@ struct HostBreakerMachine: Sendable, Equatable {
             guard failures >= Self.failuresMax else { return nil }
         }
         restedAt = now
-        guard rests < Self.restsMax else {
+        guard rests < Self.restsMax || !mayAbandon else {
             loss = failure
             loss?.message =
                 "the host was abandoned after \(Self.restsMax) backoff periods: \(failure.message)"
             return nil
         }
-        rests += 1
+        rests = min(rests + 1, UInt8(Self.restsMax))
         return now.advanced(byMs: Self.restMs << Int(rests - 1))
     }
 }

@@ -169,9 +169,11 @@ struct HostPoliteness: Sendable, Equatable {
     /// - Parameters:
     ///   - isFirst: Whether it was the URL's first attempt.
     ///   - pauseMsMax: A bound on any pause that begins now.
+    ///   - mayAbandon: Whether the circuit breaker may give the host up.
     @discardableResult
     mutating func heard(
-        _ report: HostReport, startedAt: LoopInstant, isFirst: Bool = true, pauseMsMax: Int = .max
+        _ report: HostReport, startedAt: LoopInstant, isFirst: Bool = true, pauseMsMax: Int = .max,
+        mayAbandon: Bool = true
     ) -> Int? {
         let now = report.at
         var pauseMs: Int?
@@ -183,14 +185,16 @@ struct HostPoliteness: Sendable, Equatable {
             backoff.served(startedAt: startedAt)
             rateSearch.served(startedAt: startedAt, at: now, askedMs: askedMs)
         case .overloaded(let failure):
-            breaker.refused(failure, startedAt: startedAt, at: now)
+            breaker.refused(failure, startedAt: startedAt, at: now, mayAbandon: mayAbandon)
             pauseMs = refused(failure, startedAt: startedAt, isFirst: isFirst, at: now)
         case .timedOut(let failure), .unreachable(let failure):
             // Once the breaker is open, its own backoff applies.
             if case .timedOut = report.sign, !breaker.isTrying {
                 pauseMs = refused(failure, startedAt: startedAt, isFirst: isFirst, at: now)
             }
-            if let rest = breaker.failed(failure, startedAt: startedAt, isFirst: isFirst, at: now) {
+            if let rest = breaker.failed(
+                failure, startedAt: startedAt, isFirst: isFirst, at: now, mayAbandon: mayAbandon)
+            {
                 block(until: now.advanced(byMs: min(now.milliseconds(to: rest), pauseMsMax)))
             }
         case .reset, .unclear: return nil

@@ -69,6 +69,7 @@ struct SiteMachine: Sendable {
                 return
             }
             host.trouble = nil
+            host.hasSentRetryAfter = false
             failureBudget?.busy(until: host.politeness.delayEnd(after: now))
         } else {
             failed(
@@ -87,15 +88,25 @@ struct SiteMachine: Sendable {
     /// As `HostPoliteness.heard`, within the host's failure budget. Call it after `failed`.
     func heard(_ report: HostReport, _ host: inout HostMachine, startedAt: LoopInstant, isFirst: Bool) -> Int?
     {
-        let pauseMsMax = report.failure == nil ? nil : failureBudget?.fit(.max, host, at: report.at)
+        guard report.failure != nil, let failureBudget else {
+            return host.politeness.heard(report, startedAt: startedAt, isFirst: isFirst)
+        }
+        let pauseMsMax = failureBudget.fit(.max, host, at: report.at)
+        let mayAbandon = !failureBudget.keeps(host, at: report.at)
         return host.politeness.heard(
-            report, startedAt: startedAt, isFirst: isFirst, pauseMsMax: pauseMsMax ?? .max)
+            report, startedAt: startedAt, isFirst: isFirst, pauseMsMax: pauseMsMax, mayAbandon: mayAbandon)
     }
 
-    /// As `FailureBudget.spread`, if this is the page's last retry.
-    func retryMs(_ waitMs: Int, retries: Int, _ host: HostMachine, at now: LoopInstant) -> Int {
-        guard retries == Self.earlyRetries, let failureBudget else { return waitMs }
-        return failureBudget.spread(waitMs, host, at: now)
+    /// The wait before a retry that the policy has granted, and whether that counts against the page. Only
+    /// the last retry differs from the policy's.
+    func retry(afterMs waitMs: Int, retries: Int, _ host: HostMachine, at now: LoopInstant)
+        -> (afterMs: Int, cause: RetryCause)
+    {
+        guard retries == Self.earlyRetries, let failureBudget else { return (waitMs, .target) }
+        let afterMs = failureBudget.spread(waitMs, host, at: now)
+        return (
+            afterMs, failureBudget.savesLastRetry(at: host, afterMs: afterMs, now: now) ? .machine : .target
+        )
     }
 
     /// Tells a host's groups of a response. Returns whether the request is repeated without counting.

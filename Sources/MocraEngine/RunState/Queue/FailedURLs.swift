@@ -10,6 +10,11 @@ package struct FailedURLs {
     /// Rows that are queued in one batch.
     static let batchMax: Int = 1_000
 
+    /// The warnings about URLs that a retry fetches again.
+    private static let warningCodes: [String] = [
+        "hosts_abandoned", "robots_unavailable", "unconfirmed_failures",
+    ]
+
     let frontier: FrontierStore
 
     /// Stores a URL in the batch that settles it.
@@ -60,6 +65,16 @@ package struct FailedURLs {
         batch.delete(.meta, LostNodes.key)
         frontier.count(RunCounters(), &batch)
         return queued
+    }
+
+    /// Deletes this partition's warnings about failed URLs. Those that fail again bring them back.
+    func removeWarnings(_ batch: inout StoreBatch) {
+        let suffix = PartitionRows.suffix(frontier.outbox.router.partition)
+        for code in Self.warningCodes {
+            for warning in frontier.counts.counters.warnings.remove(code: code) {
+                batch.delete(.meta, WarningRow.key(warning) + suffix)
+            }
+        }
     }
 
     private func reopen(isFiltered: Bool) {

@@ -68,6 +68,11 @@ struct Requeues: Sendable {
         defer { durable.isRetrying.store(false, ordering: .releasing) }
         let (store, layout) = (durable.frontier.store, durable.frontier.layout)
         var (count, last): (Int, FrontierKey?) = (0, nil)
+        for partition in durable.partitions.all.indices {
+            _ = try await durable.commit(to: partition) { frontier, batch, _ in
+                FailedURLs(frontier: frontier).removeWarnings(&batch)
+            }
+        }
         // A URL that fails again meanwhile gets a later number, and must not be queued without end.
         let numberMax = await durable.counts().frontierSequence
         while case let keys = try FailedURLs.keys(in: store, after: last), !keys.isEmpty {

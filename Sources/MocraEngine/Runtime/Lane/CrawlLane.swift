@@ -197,8 +197,11 @@ import MocraFastPath
         queue.frontier.confirmRedirectTargets(at: now)
         let isBusy =
             hasWorkingHost || load.admission.hold(facts, at: now) != nil || reachability.outage != nil
-        let abandoned = queue.frontier.abandonExpiredHosts(isBusy: isBusy, at: now)
-        if let budget = queue.frontier.sites.failureBudget { context.shard.calls?.progress.note(budget) }
+        let abandoned = queue.frontier.abandonExpiredHosts(
+            isBusy: isBusy, queued: context.durable?.partitions.queuedURLs.count, at: now)
+        if let budget = queue.frontier.sites.failureBudget, let calls = context.shard.calls {
+            calls.progress.note(budget, calls)
+        }
         for host in abandoned { helpers.robots.abandoned(host, at: now) }
         if !abandoned.isEmpty { pump() }
     }

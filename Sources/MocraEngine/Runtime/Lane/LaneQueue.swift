@@ -28,8 +28,21 @@ final class LaneQueue {
         frontier.hasOneModule = context.modules.count == 1
         frontier.sites.rateGroups = politeness.rateGroups
         frontier.sites.failureBudget = politeness.failureBudget
+        frontier.sites.failureBudget?.role = Self.role(in: context)
         frontier.sites.redirects = politeness.redirects
         frontier.hosts.hasStoredHosts = politeness.restartedAt != nil
+    }
+
+    /// As `FailureBudget.role`. After a resume, only the seeds and the scope know where a host came from.
+    private static func role(in context: RunContext) -> @Sendable (WebURL, Bool) -> HostRole {
+        // A link check reports a host that makes it wait.
+        if context.modules.contains(where: \.checksLinks) { return { _, _ in .other } }
+        let (seeds, scope, modules) = (context.seeds, context.urlRules.seedScope, context.modules.indices)
+        return { url, isStart in
+            if seeds.isSeedHost(url.host) { return .named }
+            let isTarget = isStart || modules.contains { scope?.allows(url, module: $0) == true }
+            return isTarget ? .redirected : .other
+        }
     }
 
     /// Makes the run's outstanding work agree with the frontier. That may complete an in-memory run.

@@ -61,10 +61,12 @@ final class LeaseSettler {
         case .commit:
             queue.frontier.finish(id)
             released(attempt)
-        case .retry(let waitMs, let cause, let blocksHost):
+        case .retry(let waitMs, let given, let blocksHost):
             let now = LoopInstant.now()
             if blocksHost { queue.hold(attempt.url, forMs: waitMs, from: now, for: .backoff) }
-            let afterMs = cause == .target ? queue.frontier.retryMs(waitMs, of: id, at: now) : waitMs
+            let (afterMs, cause): (Int, RetryCause) =
+                given == .target
+                ? queue.frontier.planRetry(of: id, afterMs: waitMs, at: now) : (waitMs, given)
             recordRetry(attempt, afterMs: afterMs, cause)
             queue.frontier.retry(id, notBefore: now.advanced(byMs: afterMs), after: cause)
             guard context.errorWatch.isHeld(attempt.module) else { return }

@@ -1,7 +1,7 @@
 import MocraFastPath
 
-/// Sends the requests that set up a session: with its cookies, and without robots.txt, queues and delays. They
-/// obey their host's Retry-After and backoff.
+/// Sends the requests that set up a session: with its cookies, and without robots.txt, queues and delays.
+/// They obey their host's Retry-After and backoff.
 ///
 /// Isolation: the lane that owns it.
 final class SessionClient {
@@ -32,8 +32,10 @@ final class SessionClient {
     func fetch(_ first: PendingRequest) async throws(FetchError) -> Response {
         var page = first
         var repeats = 0
+        let patienceMs = context.plan.configuration.crawler.patienceMs ?? RetryAfter.waitMsMax
+        let waitMsMax = max(patienceMs, SharedHosts.loginMsMax)
         while true {
-            let response = try await send(page, waitMsMax: RetryAfter.waitMsMax)
+            let response = try await send(page, waitMsMax: waitMsMax)
             if response.retryAfterMs != nil, repeats < Self.repeatsMax {
                 repeats += 1
                 continue

@@ -189,9 +189,8 @@ final class RobotsFetcher {
         let page = isFirstRequest ? queue.frontier.firstPayload(ofHost: host, origin: ticket.url.origin) : nil
         let finding = await reachability.examine(
             error, ticket.url, for: page, host: host, module: nil, startedAt: startedAt)
-        // The failure budget does not count it, since the retries of an unreachable robots.txt end sooner.
         if finding.provisional != nil {
-            queue.frontier.hosts[host].noteFailure(FetchFailure(error), startedAt: startedAt)
+            queue.frontier.robotsFailed(FetchFailure(error), host: host, startedAt: startedAt)
         }
         queue.frontier.robotsFetchEnded(ticket, sentAt: failedAt)
         // The run is being aborted, and the origin's pages stay queued.

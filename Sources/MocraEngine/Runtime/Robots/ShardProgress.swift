@@ -2,7 +2,7 @@ import MocraFastPath
 import Synchronization
 
 /// Tells a shard whether the rest of its run is still fetching pages, so that it can wait for a failing
-/// robots.txt at no cost to the run.
+/// host at no cost to the run.
 ///
 /// Isolation: any thread.
 final class ShardProgress: Sendable {
@@ -23,8 +23,14 @@ final class ShardProgress: Sendable {
     var isBusy: Bool { LoopInstant.now().nanoseconds < busyUntil.load(ordering: .relaxed) }
 
     /// The lane calls it once a second.
-    func note(_ budget: FailureBudget) {
+    func note(_ budget: FailureBudget, _ calls: ShardCalls) {
         busyUntil.store(budget.progressUntil.nanoseconds, ordering: .relaxed)
+        guard budget.awaitsOtherShards else { return }
+        Task.detached {
+            if await self.isAnyOtherShardBusy(calls) {
+                budget.otherShardsBusy(until: .now().advanced(byMs: Self.timeoutMs))
+            }
+        }
     }
 
     /// A shard that does not respond counts as idle, as does one on a node of an earlier version.

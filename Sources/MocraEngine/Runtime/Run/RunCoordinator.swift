@@ -269,6 +269,8 @@ final class WorkGauge: Sendable {
 
     init(_ coordinator: RunCoordinator) { self.coordinator = coordinator }
 
+    var count: Int { value.load(ordering: .relaxed) }
+
     /// For a count that only one thread changes.
     func set(_ count: Int) { change(by: count - value.load(ordering: .relaxed)) }
 

@@ -63,18 +63,31 @@ final class RunPoliteness: Sendable {
                 pagesMax: frontier.maxPagesPerDomain, weights: weights, isStored: state != nil,
                 isResumed: restartedAt != nil) : nil
         rateGroups = politeness.adaptive ? RateGroups() : nil
-        // A stream has deadlines, and earlier passes may have got pages.
-        let isPatient =
-            options.standing != nil || modules.contains { $0.changes != nil }
-            || !configuration.policy.overrides.isEmpty
-            || configuration.crawler.requestMaxRetries > CrawlerConfiguration().requestMaxRetries
-        failureBudget = isPatient ? nil : FailureBudget(abandonsHosts: options.part == nil)
+        failureBudget = Self.failureBudget(configuration, modules, options, state)
         redirects = RedirectBacklog(
             concurrency: politeness.perHostConcurrency, priority: RequestOwnership.urgentPriority + 1)
         sharedHosts = options.sharedHosts.map(SharedHostsHandle.init)
         sharedDelayMs = options.sharedDelayMs
         self.restartedAt = restartedAt
         hasModuleRates = modules.contains { $0.pace != nil }
+    }
+
+    /// Nil if every host gets the retry policy's full patience.
+    private static func failureBudget(
+        _ configuration: EngineConfiguration, _ modules: [CompiledModule], _ options: RunOptions,
+        _ state: RunState?
+    ) -> FailureBudget? {
+        // Earlier passes may have got pages.
+        let isPatient =
+            modules.contains { $0.changes != nil } || !configuration.policy.overrides.isEmpty
+            || configuration.crawler.requestMaxRetries > CrawlerConfiguration().requestMaxRetries
+        // A stream's tasks have deadlines instead.
+        guard options.standing == nil, !isPatient || configuration.crawler.patienceMs != nil else {
+            return nil
+        }
+        return FailureBudget(
+            abandonsHosts: options.part == nil, patienceMs: configuration.crawler.patienceMs,
+            settledEarlier: state.map { $0.ledger.done + $0.ledger.dead } ?? 0)
     }
 
     static func weights(
