@@ -42,14 +42,11 @@ extension FrontierMachine {
         var pauseMs: Int?
         if let report {
             let isFirst = table[id].starts == 1
-            var pauseMsMax = Int.max
             if let failure = report.failure {
                 if case .overloaded = report.sign { hosts[host].hasResponded = true }
                 sites.failed(host, &hosts[host], failure, startedAt, isNewPage: isFirst)
-                pauseMsMax = sites.failureBudget?.fit(.max, hosts[host], at: report.at) ?? .max
             }
-            pauseMs = hosts[host].politeness.heard(
-                report, startedAt: startedAt, isFirst: isFirst, pauseMsMax: pauseMsMax)
+            pauseMs = sites.heard(report, &hosts[host], startedAt: startedAt, isFirst: isFirst)
             hosts[host].budget.received(bytes: report.bytes)
             if limits.failsHostsEarly { hosts[host].countTimeout(report) }
         }
@@ -69,9 +66,11 @@ extension FrontierMachine {
         return sites.amend(step, of: table[id], &hosts[host], after: response, at: now)
     }
 
-    /// As `SiteMachine.retryMs`.
-    func retryMs(_ waitMs: Int, of id: RequestID, at now: LoopInstant) -> Int {
-        sites.retryMs(waitMs, retries: table[id].retries, hosts[table[id].host], at: now)
+    /// As `SiteMachine.retry`.
+    func planRetry(of id: RequestID, afterMs waitMs: Int, at now: LoopInstant)
+        -> (afterMs: Int, cause: RetryCause)
+    {
+        sites.retry(afterMs: waitMs, retries: table[id].retries, hosts[table[id].host], at: now)
     }
 
     /// As `fetchEnded`, for a page that was served without contacting its host. No delay follows.

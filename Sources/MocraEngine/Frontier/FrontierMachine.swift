@@ -179,7 +179,10 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         notBefore: LoopInstant? = nil
     ) {
         let host = hostIndex(of: candidate.url)
-        if hosts[host].origins.isEmpty { sites.failureBudget?.add(host: candidate.url.host) }
+        let (role, isStart) = (hosts[host].role, candidate.subject.parent == nil)
+        if role == .unknown || role == .other && isStart {
+            hosts[host].role = sites.failureBudget?.add(candidate.url, isStart: isStart) ?? .other
+        }
         let origin = hosts[host].originIndex(
             of: candidate.url, obeysRobots: limits.obeysRobots && candidate.obeysRobots)
         let id = table.insert(RequestEntry(candidate, host: host, origin: origin, tries))
@@ -241,6 +244,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
                 reschedule(host)
                 continue
             }
+            if holdBackSource(host) { continue }
             switch beginAtAddress(host) {
             case .begins: break
             case .lookup(let action): return action
@@ -396,6 +400,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     {
         let host = hostIndex(of: url)
         hosts[host].politeness.block(until: instant, for: reason)
+        if reason == .retryAfter { hosts[host].hasSentRetryAfter = true }
         reschedule(host)
     }
 
@@ -439,14 +444,25 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         return sites.isGroupRefusal(response, from: &hosts[host], tries, at: now)
     }
 
-    /// As `furtherRobotsRetry`, after a network error of an origin that has responded before.
+    /// Notes a provisional failure of a robots.txt. Its retries end sooner than the default failure budget.
+    mutating func robotsFailed(_ failure: FetchFailure, host: Int, startedAt: LoopInstant) {
+        hosts[host].noteFailure(failure, startedAt: startedAt)
+        if sites.failureBudget?.patienceMs != nil { sites.failureBudget?.failed(host) }
+    }
+
+    /// As `furtherRobotsRetry`, after a network error. By default, only an origin that has responded before
+    /// gets one.
     mutating func robotsRetry(after failure: FetchFailure, _ ticket: RobotsTicket, startedAt: LoopInstant)
         -> OriginRobotsMachine.Step?
     {
-        let host = hostIndex(of: ticket.url)
-        guard failure.isRetryable, ticket.hasFailedWithStatus else { return nil }
+        let (host, now) = (hostIndex(of: ticket.url), LoopInstant.now())
+        let isExtended = sites.failureBudget?.isExtended == true && !ticket.isRefresh
+        guard failure.isRetryable, ticket.hasFailedWithStatus || isExtended else { return nil }
         sites.failed(host, &hosts[host], failure, startedAt, isNewPage: false)
-        return furtherRobotsRetry(ticket, at: .now())
+        guard ticket.hasFailedWithStatus || sites.failureBudget?.keeps(hosts[host], at: now) == true else {
+            return nil
+        }
+        return furtherRobotsRetry(ticket, at: now)
     }
 
     /// Another attempt for a robots.txt whose retries are used up, if the failure budget has one.
@@ -502,7 +518,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         let isMember = workingSet.contains(host)
         let turnAt = hosts[host].address.turnAt ?? LoopInstant(nanoseconds: 0)
         let earliest = max(turnAt, hosts[host].groupTurnAt)
-        let page = isHeld || !isMember ? nil : hosts[host].readyAt(table).map { max($0, earliest) }
+        let pageTurnAt = max(earliest, hosts[host].targetTurnAt)
+        let page = isHeld || !isMember ? nil : hosts[host].readyAt(table).map { max($0, pageTurnAt) }
         // A member may be waiting for a robots.txt that redirects to a host outside the working set.
         let mayFetchRobots = limits.obeysRobots && !isHeld && (isMember || !hosts[host].tickets.isEmpty)
         let robots = mayFetchRobots ? hosts[host].robotsReadyAt(table).map { max($0, earliest) } : nil

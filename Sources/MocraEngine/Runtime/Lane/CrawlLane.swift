@@ -191,12 +191,17 @@ import MocraFastPath
     /// Runs once a second while the lane has URLs.
     private func tick() {
         let now = LoopInstant.now()
-        let (reason, hasWorkingHost) = queue.frontier.waits.take(at: now)
+        let (reason, hasWorkingHost) = queue.frontier.takeWaits(
+            at: now, shared: helpers.fetcher.fullAddresses)
         bottlenecks.sample(hosts: reason, facts)
+        queue.frontier.confirmRedirectTargets(at: now)
         let isBusy =
             hasWorkingHost || load.admission.hold(facts, at: now) != nil || reachability.outage != nil
-        let abandoned = queue.frontier.abandonExpiredHosts(isBusy: isBusy, at: now)
-        if let budget = queue.frontier.sites.failureBudget { context.shard.calls?.progress.note(budget) }
+        let abandoned = queue.frontier.abandonExpiredHosts(
+            isBusy: isBusy, queued: context.durable?.partitions.queuedURLs.count, at: now)
+        if let budget = queue.frontier.sites.failureBudget, let calls = context.shard.calls {
+            calls.progress.note(budget, calls)
+        }
         for host in abandoned { helpers.robots.abandoned(host, at: now) }
         if !abandoned.isEmpty { pump() }
     }

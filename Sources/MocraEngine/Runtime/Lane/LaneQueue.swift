@@ -28,7 +28,21 @@ final class LaneQueue {
         frontier.hasOneModule = context.modules.count == 1
         frontier.sites.rateGroups = politeness.rateGroups
         frontier.sites.failureBudget = politeness.failureBudget
+        frontier.sites.failureBudget?.role = Self.role(in: context)
+        frontier.sites.redirects = politeness.redirects
         frontier.hosts.hasStoredHosts = politeness.restartedAt != nil
+    }
+
+    /// As `FailureBudget.role`. After a resume, only the seeds and the scope know where a host came from.
+    private static func role(in context: RunContext) -> @Sendable (WebURL, Bool) -> HostRole {
+        // A link check reports a host that makes it wait.
+        if context.modules.contains(where: \.checksLinks) { return { _, _ in .other } }
+        let (seeds, scope, modules) = (context.seeds, context.urlRules.links.seedScope, context.modules.indices)
+        return { url, isStart in
+            if seeds.isSeedHost(url.host) { return .named }
+            let isTarget = isStart || modules.contains { scope?.allows(url, module: $0) == true }
+            return isTarget ? .redirected : .other
+        }
     }
 
     /// Makes the run's outstanding work agree with the frontier. That may complete an in-memory run.
@@ -74,6 +88,13 @@ final class LaneQueue {
             linkingTo: links)
         return votes.filter { context.isInScope($0.link, module: page.module, isSeed: false) }
             .map { Vote(host: String($0.link.host), voter: $0.voter) }
+    }
+
+    /// Stores the length of a host's last pause if it has changed. A later process continues from it.
+    func saveBackoff(of host: Int, ifNot before: Int) {
+        let pauseMs = frontier.hosts[host].politeness.backoff.pauseMs
+        guard pauseMs != before else { return }
+        stored?.hosts.update(frontier.hosts[host].name, &frontier) { $0.pauseMs = pauseMs }
     }
 
     /// Pauses the URL's host for all runs, and across a restart.

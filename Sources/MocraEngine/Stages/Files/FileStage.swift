@@ -24,8 +24,7 @@ final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
             fileBytesMax: context.plan.configuration.download.maxFileSizeBytes,
             mayStream: SavedFileStage.streamingRule(
                 after: usage?.streamingRule(for: attempt), context.politeness.pageRobots[attempt.module]),
-            patience: context.outputs.patience,
-            delayMs: attempt.host.update { $0.politeness.distanceMs },
+            patience: context.outputs.patience, host: attempt.host,
             isOvertime: { [context] in context.stopCause == .maxTime },
             fail: { [context] in context.fail(.sink($0)) })
         return .next
