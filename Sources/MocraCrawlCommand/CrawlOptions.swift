@@ -217,6 +217,12 @@ extension CrawlCommand {
         @Option(
             help: ArgumentHelp("Whether to obey or ignore robots.txt (default: obey).", valueName: "mode"))
         var robots: String?
+        @Option(
+            parsing: .unconditional,
+            help: ArgumentHelp(
+                "Wait this long for failing hosts once the others are done: 10s, 2h (default: 1m to 1h).",
+                valueName: "time"))
+        var patience: String?
     }
 
     struct ThreadOptions: ParsableArguments {

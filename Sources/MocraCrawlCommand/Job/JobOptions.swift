@@ -139,6 +139,7 @@ extension JobOption {
         JobOption("delay", .text(\.plan.delay), key: "politeness.delay_ms"),
         JobOption("concurrency", .text(\.plan.concurrency), key: "politeness.per_host_concurrency"),
         JobOption("robots", .text(\.plan.robots), key: "politeness.robots"),
+        JobOption("patience", sets: "crawler.patience") { $0.politeness.patience },
         JobOption("loops", .text(\.plan.loops), key: "node.io_threads", notOnNode: machine),
     ]
 

@@ -25,7 +25,7 @@ def test_the_topics_show_each_option_of_crawl_once(lab: Lab) -> None:
     every = set(flags(run(lab, "crawl", "--help").stdout)) - {"--help", "--version"}
     assert sorted(flag for group in shown.values() for flag in group) == sorted(every)
     assert all(0 < len(group) <= 12 for group in shown.values()), shown
-    assert shown["politeness"] == ["--delay", "--concurrency", "--robots"]
+    assert shown["politeness"] == ["--delay", "--concurrency", "--robots", "--patience"]
 
 
 def test_each_topic_has_examples_that_parse_and_use_its_options(lab: Lab) -> None:

@@ -18,10 +18,10 @@ PROSE = (
 VOLATILE = {"fetch_ms", "fetched_at", "_mocra_id", "file"}
 # These options select where a job runs, or how the command reports, and have their own tests.
 OF_THE_COMMAND = {"quiet", "json", "job", "print-job", "submit", "key-file", "account", "detach", "attach"}
-OF_THE_COMMAND |= {"resume", "ignore-move", "name"}
+OF_THE_COMMAND |= {"resume", "ignore-move", "name", "strict"}
 # On this site, these give the rows and requests of a plain crawl.
 WITHOUT_VISIBLE_EFFECT = {"delay", "concurrency", "max-time", "allow-private", "max-bandwidth", "render"}
-WITHOUT_VISIBLE_EFFECT |= {"rotate-time", "rotate"}
+WITHOUT_VISIBLE_EFFECT |= {"rotate-time", "rotate", "patience"}
 
 
 class Site:
@@ -92,7 +92,7 @@ def samples(lab, site):
         **{"header": "X-Test: 1", "cookie": "a=b", "render": "never", "purpose": "ai-train"},
         **{"user-agent": "sample/1.0", "max-bandwidth": "10MB", "set": "frontier.max_pages_per_host=1"},
         **{"spider-arg": "a=b", "spider-setting": "A=b", "spider-workers": "2", "spider-resume": "stop"},
-        **{"metrics": "0", "cache-ttl": "1h", "drop-param": "sort", "accept-status": "403"},
+        **{"metrics": "0", "cache-ttl": "1h", "drop-param": "sort", "accept-status": "403", "patience": "5m"},
     }
     return table | {name: [f"--{name}", value] for name, value in values.items()}
 

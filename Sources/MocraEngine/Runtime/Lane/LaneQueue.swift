@@ -37,7 +37,9 @@ final class LaneQueue {
     private static func role(in context: RunContext) -> @Sendable (WebURL, Bool) -> HostRole {
         // A link check reports a host that makes it wait.
         if context.modules.contains(where: \.checksLinks) { return { _, _ in .other } }
-        let (seeds, scope, modules) = (context.seeds, context.urlRules.links.seedScope, context.modules.indices)
+        let (seeds, scope, modules) = (
+            context.seeds, context.urlRules.links.seedScope, context.modules.indices
+        )
         return { url, isStart in
             if seeds.isSeedHost(url.host) { return .named }
             let isTarget = isStart || modules.contains { scope?.allows(url, module: $0) == true }
