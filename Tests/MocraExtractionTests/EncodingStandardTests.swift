@@ -8,7 +8,8 @@ import Testing
 struct EncodingStandardTests {
     private func text(_ bytes: [UInt8], _ label: String) throws -> String {
         let encoding = try #require(CharacterEncoding(label: label))
-        let decoded = try #require(encoding.decode(bytes.span))
+        let result = encoding.decode(bytes.span)
+        let decoded = try #require(result)
         return try #require(String(validating: decoded, as: UTF8.self))
     }
 

@@ -55,7 +55,7 @@ private final class TemporaryRedirectStage: ResponseStage {
     /// Only a target that will wait at another host of this process can hold its source back.
     private func addToBacklog(_ url: WebURL, _ attempt: Attempt) {
         guard url.host != attempt.url.host,
-            attempt.rules?.reach ?? .scope != .scope || context.urlRules.takesOneHop
+            attempt.rules?.reach ?? .scope != .scope || context.urlRules.links.takesOneHop
                 || context.isInScope(url, module: attempt.module, isSeed: attempt.page.isStart)
         else { return }
         if let shards = context.store?.shards,
