@@ -44,9 +44,11 @@ struct ArchivedRecords: Sendable {
     /// - Parameter earlier: An archived response with the same payload.
     init(_ page: ArchivedPage, _ response: HashedResponse, earlier: ArchivedOriginal?, ids: UUIDv7Generator) {
         let id = ids.next()
+        // Replay tools would serve the head of a 304 as a blank page. Without one, they use the original's.
         answer = WARCRecord(
             earlier == nil && !page.isNotModified ? .response : .revisit, id: id, date: page.date,
-            block: response.head, digest: earlier == nil ? response.blockDigest : nil)
+            block: page.isNotModified ? [] : response.head,
+            digest: earlier == nil && !page.isNotModified ? response.blockDigest : nil)
         answer.fields.append(("WARC-Target-URI", page.url))
         if page.isNotModified {
             answer.fields += [
@@ -56,8 +58,8 @@ struct ArchivedRecords: Sendable {
         } else {
             answer.fields.append(("WARC-Payload-Digest", WARCRecord.name(response.payload.digest)))
             if let type = page.payloadType { answer.fields.append(("WARC-Identified-Payload-Type", type)) }
+            answer.fields.append(("Content-Type", "application/http; msgtype=response"))
         }
-        answer.fields.append(("Content-Type", "application/http; msgtype=response"))
         if page.isHTTP2 { answer.fields.append(("WARC-Protocol", "h2")) }
         if let address = page.address { answer.fields.append(("WARC-IP-Address", "\(address)")) }
         if let earlier {
@@ -74,10 +76,16 @@ struct ArchivedRecords: Sendable {
         others = [("application/http; msgtype=request", WARCRecord.Kind.request, page.request)].map {
             Self.companion($0, $1, $2, of: id, page, ids)
         }
-        if !page.facts.isEmpty {
-            let block = WARCRecord.block(page.facts)
+        let facts = page.facts + (page.isNotModified ? Self.fields(ofHead: response.head) : [])
+        if !facts.isEmpty {
+            let block = WARCRecord.block(facts)
             others.append(Self.companion("application/warc-fields", .metadata, block, of: id, page, ids))
         }
+    }
+
+    /// One field for each line. Indexers list a metadata record as a capture unless it consists of fields.
+    private static func fields(ofHead head: [UInt8]) -> [(name: String, value: String)] {
+        head.split { $0 == 0x0A || $0 == 0x0D }.map { ("mocra-response-head", HTTPHead.text($0)) }
     }
 
     private static func companion(

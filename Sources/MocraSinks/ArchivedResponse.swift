@@ -17,12 +17,18 @@ package enum ArchivedResponse {
     case unreadable(reason: String)
 
     package init(_ record: WARCRecord, originals: ArchivedOriginals) throws(WARCError) {
-        var payload: WARCRecord? = record
-        if record.kind == .revisit { payload = try originals.original(of: record) }
-        self = Self.response(record, payload: payload)
+        let original = record.kind == .revisit ? try originals.original(of: record) : .init(payload: record)
+        self = Self.response(record, payload: original?.payload, between: original?.head)
     }
 
-    private static func response(_ record: WARCRecord, payload: WARCRecord?) -> ArchivedResponse {
+    /// - Parameter payload: The record itself, unless it is a revisit.
+    package init(_ record: WARCRecord, payload: WARCRecord) {
+        self = Self.response(record, payload: payload, between: nil)
+    }
+
+    private static func response(_ record: WARCRecord, payload: WARCRecord?, between: WARCRecord?)
+        -> ArchivedResponse
+    {
         guard let url = record.url.flatMap({ try? WebURL($0) }) else {
             return .unreadable(reason: "the record has no valid WARC-Target-URI")
         }
@@ -35,6 +41,7 @@ package enum ArchivedResponse {
         guard let body = body(in: payload.block, after: head) else {
             return .unreadable(reason: "the body is corrupt, or its content encoding is not supported")
         }
+        head = between?.httpHead ?? head
         if record.kind == .revisit, let own = record.httpHead, own.status != 304 { head = own }
         let headers = HTTPHead.asReceived(head.fields).map { HeaderField($0.name, $0.value) }
         var answer = OwnedAnswer(status: head.status, headers: headers, body: body.bytes)

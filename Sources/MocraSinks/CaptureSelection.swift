@@ -2,23 +2,31 @@
 
 package import MocraFastPath
 
-/// The last capture of a page wins, unless another tool recorded a failed or partial one after a good one.
+/// The last capture of a page wins. If another tool made one of two captures, a failed or partial one does
+/// not replace a good one.
 package struct CaptureSelection {
-    private var chosen: [URLFingerprint: (number: Int, isGood: Bool)] = [:]
+    private var chosen: [URLFingerprint: (number: Int, isGood: Bool, isForeign: Bool)] = [:]
     /// The capture that a revisit replaced, which counts again if the revisit's original is missing.
     private var replaced: [URLFingerprint: (number: Int, revisit: WARCRecord)] = [:]
     private var repeats = 0
+    private let module: String
+    private let step: String
 
-    package init() {}
+    /// Other tools' captures compete with those of the module's step that parses them.
+    package init(module: String, step: String) {
+        self.module = module
+        self.step = step
+    }
 
-    /// Captures by other tools that are not replayed. Valid after `finish`.
+    /// The captures that are not replayed because of another tool's. Valid after `finish`.
     package var superseded: Int { repeats - replaced.count }
 
     /// - Parameter number: The position of the answer among those of all files.
     package mutating func add(_ answer: ArchivedAnswers.Answer, number: Int) {
-        let page = Self.page(of: answer)
-        let isGood = answer.facts != nil || Self.isGood(answer.record)
-        if answer.facts == nil, let earlier = chosen[page] {
+        let page = page(of: answer)
+        let isGood = Self.isGood(answer.record)
+        let isForeign = answer.facts == nil
+        if let earlier = chosen[page], isForeign || earlier.isForeign {
             repeats += 1
             if earlier.isGood, !isGood { return }
             let fallback = replaced.removeValue(forKey: page)?.number ?? earlier.number
@@ -26,32 +34,33 @@ package struct CaptureSelection {
                 replaced[page] = (fallback, WARCRecord(fields: answer.record.fields, block: []))
             }
         }
-        chosen[page] = (number, isGood)
+        chosen[page] = (number, isGood, isForeign)
     }
 
     package mutating func finish(_ originals: ArchivedOriginals) {
-        replaced = replaced.filter { originals.place(ofOriginal: $0.value.revisit) == nil }
+        replaced = replaced.filter { originals.places(ofOriginal: $0.value.revisit) == nil }
     }
 
     package func contains(_ answer: ArchivedAnswers.Answer, number: Int) -> Bool {
-        let page = Self.page(of: answer)
+        let page = page(of: answer)
         return chosen[page]?.number == number || replaced[page]?.number == number
     }
 
     /// The key under which captures compete. An unreadable record gets its own key, so that it is reported.
-    private static func page(of answer: ArchivedAnswers.Answer) -> URLFingerprint {
+    private func page(of answer: ArchivedAnswers.Answer) -> URLFingerprint {
         let (record, facts) = (answer.record, answer.facts)
         let isReadable = facts != nil || record.kind != .response || record.httpHead != nil
         return key(of: answer, name: (isReadable ? record.url : nil) ?? "\(answer.place)")
     }
 
     /// A key that competing captures share. It needs no block.
-    package static func target(of answer: ArchivedAnswers.Answer) -> URLFingerprint {
+    package func target(of answer: ArchivedAnswers.Answer) -> URLFingerprint {
         key(of: answer, name: answer.record.url ?? "")
     }
 
-    private static func key(of answer: ArchivedAnswers.Answer, name: String) -> URLFingerprint {
-        URLFingerprint(Array("\(answer.facts?.module ?? "") \(answer.facts?.node ?? "") \(name)".utf8).span)
+    private func key(of answer: ArchivedAnswers.Answer, name: String) -> URLFingerprint {
+        let text = "\(answer.facts?.module ?? module) \(answer.facts?.node ?? step) \(name)"
+        return URLFingerprint(Array(text.utf8).span)
     }
 
     private static func isGood(_ record: WARCRecord) -> Bool {

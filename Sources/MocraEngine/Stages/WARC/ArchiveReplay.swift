@@ -52,7 +52,7 @@ public struct ArchiveReplay: Sendable {
         var captures: CaptureSelection?
         /// The records whose bodies other records refer to.
         var originals = ArchivedOriginals()
-        /// Whether the archives have pages of this module. If so, only those are replayed.
+        /// Whether the archives have pages of this module. If so, those of other modules are not replayed.
         var hasOwnPages = false
     }
 
@@ -157,9 +157,13 @@ public struct ArchiveReplay: Sendable {
             var answers = try ArchivedAnswers(path: path, blockBytesMax: 1 << 30)
             while let answer = try answers.next() {
                 number += 1
-                guard isPage(answer), survey.captures?.contains(answer, number: number) ?? true,
-                    !survey.hasOwnPages || answer.facts?.module == module.name
-                else { continue }
+                guard isPage(answer), survey.captures?.contains(answer, number: number) ?? true else {
+                    continue
+                }
+                if survey.hasOwnPages, let other = otherModule(of: answer) {
+                    window.summary.warningTable.add(.replaySkipped(answer.record.url, module: other))
+                    continue
+                }
                 let page = Window.Page { try await replay(answer, in: path, originals) }
                 try await window.add(page, bytes: answer.record.blockBytes)
             }
@@ -177,16 +181,18 @@ public struct ArchiveReplay: Sendable {
     private func skim(_ paths: [String]) throws(WARCError) -> Survey? {
         var survey = Survey()
         var targets: Set<URLFingerprint> = []
-        var ownCount = 0
+        var hasOtherModules = false
+        let selection = selection
         for path in paths {
             var answers = try ArchivedAnswers(path: path, blockBytesMax: 64 << 10, skims: true)
             while let answer = try answers.next() {
-                guard isPage(answer) else { continue }
-                if answer.facts?.module == module.name { ownCount += 1 }
-                guard targets.insert(CaptureSelection.target(of: answer)).inserted,
-                    ownCount == 0 || ownCount == targets.count
-                else { return nil }
                 survey.originals.expect(answer.record)
+                guard isPage(answer) else { continue }
+                if answer.facts?.module == module.name { survey.hasOwnPages = true }
+                if otherModule(of: answer) != nil { hasOtherModules = true }
+                guard targets.insert(selection.target(of: answer)).inserted,
+                    !(survey.hasOwnPages && hasOtherModules)
+                else { return nil }
             }
             guard answers.damageCount == 0 else { return nil }
         }
@@ -195,15 +201,15 @@ public struct ArchiveReplay: Sendable {
     }
 
     private func survey(_ paths: [String]) throws(WARCError) -> Survey {
-        var survey = Survey(captures: CaptureSelection())
+        var survey = Survey(captures: selection)
         var number = 0
         for path in paths {
             // This pass needs no bodies.
             var answers = try ArchivedAnswers(path: path, blockBytesMax: 64 << 10)
             while let answer = try answers.next() {
                 number += 1
-                guard isPage(answer) else { continue }
                 survey.originals.expect(answer.record)
+                guard isPage(answer) else { continue }
                 survey.captures?.add(answer, number: number)
                 if answer.facts?.module == module.name { survey.hasOwnPages = true }
             }
@@ -211,6 +217,16 @@ public struct ArchiveReplay: Sendable {
         try survey.originals.locate(in: paths)
         survey.captures?.finish(survey.originals)
         return survey
+    }
+
+    private var selection: CaptureSelection {
+        CaptureSelection(module: module.name, step: module.nodes[othersNode].key.name)
+    }
+
+    /// The name of the module that archived a page, if that is known and is not this one.
+    private func otherModule(of answer: ArchivedAnswers.Answer) -> String? {
+        guard let name = answer.facts?.module, !name.isEmpty, name != module.name else { return nil }
+        return name
     }
 
     /// False for a response that the crawl gave to no module.
@@ -299,5 +315,14 @@ public struct ArchiveReplay: Sendable {
         return PageRobotsPolicy(
             obeysDirectives: value("robots") != RobotsMode.ignore.rawValue,
             productToken: RunPoliteness.productToken(of: value("http-header-user-agent") ?? "mocra"))
+    }
+}
+
+extension CrawlWarning {
+    fileprivate static func replaySkipped(_ url: String?, module: String) -> CrawlWarning {
+        CrawlWarning(
+            code: "replay_skipped", subject: HumanText.printable(String(module.prefix(80))),
+            example: HumanText.printable(url ?? ""), cause: "pages that this other module archived were skipped",
+            remedy: "replay them with their own --module, or without the other archives")
     }
 }
