@@ -18,7 +18,8 @@ package struct CrawlOutputs {
     /// Errors: `ExitError` for invalid or conflicting output options.
     ///
     /// - Parameter place: On a node, where the outputs `sink:NAME` are found.
-    package init(_ plan: CrawlPlan, in place: JobPlace? = nil) throws {
+    /// - Parameter added: The fields that the command adds to every item.
+    package init(_ plan: CrawlPlan, in place: JobPlace? = nil, adding added: [DeclaredFieldType] = []) throws {
         self.plan = plan
         let rotateBytes = try plan.rotate.map(Self.rotateBytes)
         outputs = try plan.outputs.map { output in
@@ -50,7 +51,7 @@ package struct CrawlOutputs {
                 ExitError.wrongUse, "--fields selects columns: add -o FILE.csv or -o FILE.parquet")
         }
         let usage = plan.purposes == nil ? [] : [UsageConfiguration.itemField]
-        let own = plan.standardFields + selected + (try plan.featureFields()) + usage
+        let own = plan.standardFields + selected + (try plan.featureFields()) + usage + added.map(\.field)
         let listed = ListColumns(plan.module == nil ? plan.listColumns ?? [] : [], beside: own)
         let known = own + listed.fields
         if plan.module == nil, let wrong = fields?.first(where: { !known.contains($0) }) {
@@ -74,10 +75,12 @@ package struct CrawlOutputs {
         let leftOut = plan.content == nil ? nil : PageContent.leftOutField
         let defaults = known.filter { $0 != leftOut }
         columnNames = fields ?? defaults
-        columns = fields.map { .only($0) } ?? CSVColumns(declared: modules?.map(\.itemFields) ?? [defaults])
+        let declared = modules.map { $0.map(\.itemFields) + [added.map(\.field)] } ?? [defaults]
+        columns = fields.map { .only($0) } ?? CSVColumns(declared: declared)
         fieldTypes =
             modules?.flatMap(\.fieldTypes)
             ?? (plan.isList == true ? ListModule.fieldTypes : SiteModule.fieldTypes)
+        fieldTypes += added
         if let leftOut { fieldTypes.append(DeclaredFieldType(leftOut, .int)) }
         // A list's cells are text, even where they look like numbers.
         fieldTypes.removeAll { listed.fields.contains($0.field) }

@@ -6,13 +6,15 @@ internal import MocraFastPath
 extension CrawlPlan {
     /// The part of a plan that commands without a crawl need: modules and outputs.
     package init(
-        moduleFile module: String?, outputs: [String] = [], select: [String]? = nil, fields: String? = nil
+        moduleFile module: String?, outputs: [String] = [], select: [String]? = nil, fields: String? = nil,
+        rotate: String? = nil
     ) {
         self.init()
         (output, moreOutputs) = (outputs.first, outputs.count > 1 ? Array(outputs.dropFirst()) : nil)
         self.module = module
         self.select = select
         self.fields = fields
+        self.rotate = rotate
     }
 
     /// Reads and validates the configuration file, if there is one, and the environment.

@@ -1,39 +1,36 @@
 internal import Glibc
-internal import MocraEngine
+package import MocraEngine
+internal import Synchronization
 
-/// Copies WARC files from an object store to the temporary directory, because a replay seeks in them.
+/// Finds WARC files in an object store.
 package enum RemoteArchives {
-    /// Replaces each URL with the path of its copy. A URL that ends in a slash stands for all WARC files
-    /// below it.
-    package static func localPaths(_ sources: [String]) throws -> [String] {
-        var paths: [String] = []
-        for source in sources {
-            guard let store = RemoteFiles.store(for: source) else {
-                paths.append(source)
-                continue
+    private static let copyCount: Atomic<Int> = Atomic(0)
+
+    /// The objects of a URL, or nil for a path. A URL that ends in a slash stands for all WARC files below
+    /// it.
+    ///
+    /// - Parameter copying: Whether to copy them to the temporary directory, for a replay that seeks in them.
+    package static func sources(at url: String, copying: Bool) throws -> [ArchiveSource]? {
+        guard let store = RemoteFiles.store(for: url) else { return nil }
+        do {
+            let isDirectory = url.prefix { $0 != "?" }.hasSuffix("/")
+            let keys = try store.list(url).filter {
+                !isDirectory || $0.hasSuffix(".warc") || $0.hasSuffix(".warc.gz")
             }
-            do {
-                let isDirectory = source.prefix { $0 != "?" }.hasSuffix("/")
-                let keys = try store.list(source).filter {
-                    !isDirectory || $0.hasSuffix(".warc") || $0.hasSuffix(".warc.gz")
-                }
-                guard !keys.isEmpty else {
-                    throw RemoteFileError(source, "no .warc or .warc.gz object found")
-                }
-                for key in keys {
-                    let path = "\(try TemporaryDirectory.path())/\(paths.count + 1)-\(fileName(key))"
-                    let file = try FileDescriptor(path, flags: O_WRONLY | O_CREAT | O_EXCL)
-                    try store.download(source, key: key, to: file, bytesMax: .max)
-                    paths.append(path)
-                }
-            } catch let error as RemoteFileError {
-                throw ExitError(ExitError.wrongUse, "--warc \(error)")
-            } catch let error as FileDescriptor.Failure {
-                throw ExitError(
-                    ExitError.disk, "cannot create a temporary file (\(error.reason)): set TMPDIR")
+            guard !keys.isEmpty else { throw RemoteFileError(url, "no .warc or .warc.gz object found") }
+            guard copying else { return keys.map { ArchiveSource(url: url, key: $0) } }
+            return try keys.map { key in
+                let number = copyCount.add(1, ordering: .relaxed).newValue
+                let path = "\(try TemporaryDirectory.path())/\(number)-\(fileName(key))"
+                let file = try FileDescriptor(path, flags: O_WRONLY | O_CREAT | O_EXCL)
+                try store.download(url, key: key, to: file, bytesMax: .max)
+                return ArchiveSource(path: path, name: RemoteFiles.place(of: url, key: key))
             }
+        } catch let error as RemoteFileError {
+            throw ExitError(ExitError.wrongUse, "--warc \(error)")
+        } catch let error as FileDescriptor.Failure {
+            throw ExitError(ExitError.disk, "cannot create a temporary file (\(error.reason)): set TMPDIR")
         }
-        return paths
     }
 
     /// A safe file name made from the end of the key, so that messages about the copy identify its object.

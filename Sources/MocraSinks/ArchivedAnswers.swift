@@ -10,6 +10,8 @@ package struct ArchivedAnswers: ~Copyable {
         /// The fields of the file's `warcinfo` record.
         package var crawl: [(name: String, value: String)]
         package var place: Location
+        /// As `WARCReader.Entry.length`.
+        package var length: Int?
     }
 
     package struct Location: Sendable, Hashable {
@@ -43,6 +45,14 @@ package struct ArchivedAnswers: ~Copyable {
             skims: skims)
     }
 
+    /// For a pass over a whole source.
+    package init(_ source: ArchiveSource, _ input: ArchiveSource.Input) throws(WARCError) {
+        path = source.path
+        reader = try WARCReader(
+            path: input.descriptor == nil ? source.path : source.name, readsAhead: true,
+            stream: input.descriptor)
+    }
+
     /// Reads a record again.
     static func record(at place: Location) throws(WARCError) -> WARCRecord? {
         var answers = try ArchivedAnswers(path: place.path, from: place.offset, blockBytesMax: 1 << 30)
@@ -66,7 +76,7 @@ package struct ArchivedAnswers: ~Copyable {
                 if let lastPlace, lastPlace.offset == place.offset { place.index = lastPlace.index + 1 }
                 lastPlace = place
                 let answer = waiting
-                waiting = Answer(record: record, crawl: crawl, place: place)
+                waiting = Answer(record: record, crawl: crawl, place: place, length: entry.length)
                 if let answer { return answer }
             case .metadata:
                 let id = waiting?.record.field("WARC-Record-ID")

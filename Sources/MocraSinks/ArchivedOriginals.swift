@@ -154,9 +154,11 @@ package struct RecentOriginals {
         }
     }
 
-    /// The record with a revisit's payload. A URL alone finds none, since its latest capture may be gone.
-    package func original(of revisit: WARCRecord) -> WARCRecord? {
-        let keys = Keys(referredToBy: revisit)
+    /// The record itself, or a revisit's original. A URL alone finds none, since its latest capture may be
+    /// gone.
+    package func payload(of record: WARCRecord) -> WARCRecord? {
+        guard record.kind == .revisit else { return record }
+        let keys = Keys(referredToBy: record)
         return keys.exact.compactMap { byKey[$0]?.record }.first { keys.allows(Keys(of: $0).digest) }
     }
 }

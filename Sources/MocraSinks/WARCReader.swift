@@ -64,6 +64,8 @@ package struct WARCReader: ~Copyable {
     /// Nil for a plain file.
     private var members: GzipMemberReader?
     private var readAhead: GzipReadAhead?
+    /// Whether a pipe's members are gathered and decompressed whole, which takes less CPU.
+    private var gathersMembers = false
     private var memberStart = 0
     private var isInMember = false
     /// The current gzip member has already yielded a record.
@@ -77,14 +79,15 @@ package struct WARCReader: ~Copyable {
     ///   - blockBytesMax: How much of a block is kept.
     ///   - readsAhead: Whether to decompress on all cores, for a pass over the whole file.
     ///   - skims: With `readsAhead`, a response may come without its block, and its damage may go unnoticed.
+    ///   - stream: A descriptor that is read from its position on. `path` then only names it.
     package init(
         path: String, from offset: Int = 0, blockBytesMax: Int = 1 << 30, readsAhead: Bool = false,
-        skims: Bool = false
+        skims: Bool = false, stream: Int32? = nil
     ) throws(WARCError) {
         self.path = path
         self.blockBytesMax = blockBytesMax
-        inputEnd = offset
-        descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
+        inputEnd = stream.map { max(0, lseek($0, 0, SEEK_CUR)) } ?? offset
+        descriptor = unsafe stream.map { fcntl($0, F_DUPFD_CLOEXEC, 0) } ?? open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else {
             throw .cannotRead(path: path, reason: unsafe String(cString: strerror(errno)))
         }
@@ -102,6 +105,7 @@ package struct WARCReader: ~Copyable {
             members = GzipMemberReader()
             if members == nil { throw .cannotRead(path: path, reason: "out of memory for decompression") }
             if readsAhead, sealed == nil { readAhead = GzipReadAhead(descriptor, skims: skims) }
+            gathersMembers = readsAhead && sealed == nil && readAhead == nil
         }
     }
 
@@ -283,7 +287,7 @@ package struct WARCReader: ~Copyable {
             }
             if try fill() { continue }
             guard members != nil, try hasInput() else { return false }
-            beginMember()
+            try beginMember()
         }
     }
 
@@ -428,12 +432,14 @@ package struct WARCReader: ~Copyable {
         }
     }
 
-    private mutating func beginMember() {
+    private mutating func beginMember() throws(WARCError) {
         members?.restart()
         memberStart = inputOffset
         isInMember = true
         hasRecordBefore = false
-        guard let member = readAhead?.member(at: memberStart) else { return }
+        guard let member = gathersMembers ? try gatherMember() : readAhead?.member(at: memberStart) else {
+            return
+        }
         if member.length <= input.count - inputPosition {
             inputPosition += member.length
         } else {
@@ -443,6 +449,23 @@ package struct WARCReader: ~Copyable {
         content = member.content
         position = 0
         isInMember = false
+    }
+
+    /// The member at the start of the input, if it is small and ends at the next gzip signature.
+    private mutating func gatherMember() throws(WARCError) -> GzipReadAhead.Member? {
+        var searched = 1
+        while searched < 1 << 20 {
+            let end = WARCMember.nextSignature(in: input, from: inputPosition + searched)
+            if end < input.count {
+                let member = input[inputPosition..<end]
+                guard WARCMember.statedSize(of: member) <= 16 << 20 else { return nil }
+                return WARCMember.inflate(member).map { .init(content: $0, length: member.count) }
+            }
+            // A signature may span two reads.
+            searched = max(1, input.count - inputPosition - 3)
+            guard try read() else { break }
+        }
+        return nil
     }
 
     /// Drops consumed content and appends more. Returns false at the end of the file or gzip member.

@@ -3,6 +3,7 @@ import ArgumentParser
 internal import Foundation
 internal import MocraCrawlCommand
 internal import MocraEngine
+internal import MocraFastPath
 
 struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
     static let configuration = CommandConfiguration(
@@ -19,7 +20,8 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
 
     @Option(
         help: ArgumentHelp(
-            "WARC file, plain or gzip-compressed, or a directory of them, local or s3://. Repeatable.",
+            "WARC file, plain or gzip-compressed, or a directory of them, local or s3://. With --stream, also"
+                + " a pipe, or - for standard input. Repeatable.",
             valueName: "file"))
     var warc: [String] = []
     @Option(
@@ -44,6 +46,20 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
     var node: String?
     @Option(help: ArgumentHelp("CSV columns, for example url,status,title.", valueName: "names"))
     var fields: String?
+    @Option(
+        parsing: .unconditional,
+        help: ArgumentHelp(
+            "Start a new file at this size: items-00001.jsonl, items-00002.jsonl and so on.",
+            valueName: "bytes"))
+    var rotate: String?
+    @Flag(
+        help: """
+            Read each archive once, in bounded memory, and replay every capture. An archive that is cut off \
+            gives exit code 1.
+            """)
+    var stream = false
+    @Flag(help: "Add warc_record_id, warc_file, warc_offset and warc_length to each item.")
+    var recordFields = false
     @Flag(help: "Set this if the crawl used --sitemap.")
     var sitemap = false
     @Flag(name: .shortAndLong, help: "Print only warnings and errors.")
@@ -52,16 +68,16 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
 
     static let commonOptions: [String] = [
         "--warc", "--output", "--select", "--module", "--node", "--fields", "--content", "--markdown-dir",
-        "--links", "--quiet",
+        "--links", "--stream", "--quiet",
     ]
 
     func run() async throws {
         guard !warc.isEmpty else {
             throw ExitError(ExitError.wrongUse, "no archive to read: name one with --warc FILE")
         }
-        var plan = CrawlPlan(moduleFile: module, outputs: output, select: select, fields: fields)
+        var plan = CrawlPlan(moduleFile: module, outputs: output, select: select, fields: fields, rotate: rotate)
         contentOptions.apply(to: &plan)
-        let outputs = try CrawlOutputs(plan)
+        let outputs = try CrawlOutputs(plan, adding: try addedFields(plan))
         guard !outputs.hasArchive else {
             throw ExitError(
                 ExitError.wrongUse, "replay cannot write WARC: give a .jsonl or .csv file with -o")
@@ -72,14 +88,18 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
             var replay = try replay(plan, features)
             replay.isConcurrent = plan.content?.dependsOnOrder != true
             replay.usage = try CrawlPlan.usage(in: module)
-            let paths = try RemoteArchives.localPaths(warc).flatMap(Self.archives)
-            try outputs.checkInputsAreKept(paths.map { ("--warc", $0) })
+            replay.namesRecords = recordFields
+            let sources = try sources()
+            try outputs.checkInputsAreKept(sources.map { ("--warc", $0.path) })
             // Check the archives before an output is truncated.
-            for path in paths { try ArchiveReplay.check(path) }
+            for source in sources where !source.isStream { try ArchiveReplay.check(source.path) }
             let sinks = try outputs.sinks(appending: [], capacity: 1_024, directory: nil)
-            // A replay closes its sinks only if it reaches the end.
-            for case let sink as any UploadingSink in sinks { sink.runHasCompleted() }
-            summary = try await replay.run(paths, to: sinks)
+            let run = "\(UUIDv7Generator().next())"
+            for case let sink as any FileSink in sinks { sink.files.assign(to: run) }
+            summary =
+                stream
+                ? try await replay.stream(sources, to: sinks)
+                : try await replay.run(sources: sources, to: sinks)
         } catch let error as WARCError {
             throw ExitError(ExitError.wrongUse, error.description)
         } catch let error as SinkError {
@@ -88,6 +108,10 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
             throw ExitError(ExitError.disk, error.description)
         }
         await features?.close()
+        try report(summary)
+    }
+
+    private func report(_ summary: ArchiveReplay.Summary) throws {
         for warning in summary.warnings { Terminal.printError("warning: \(warning)") }
         for notice in summary.notices { Terminal.printError("mocra: \(notice)") }
         let hasLosses = summary.damaged + summary.missing + summary.failed > 0
@@ -95,6 +119,9 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
             Terminal.printError(
                 "mocra: incomplete replay (damaged sections: \(summary.damaged), unreadable responses:"
                     + " \(summary.missing), module errors: \(summary.failed))")
+        }
+        if summary.cutOff > 0 {
+            Terminal.printError("mocra: incomplete replay (archives that are cut off: \(summary.cutOff))")
         }
         let dropped = summary.dropped > 0 ? ", \(HumanText.count(summary.dropped, "duplicate")) dropped" : ""
         if !quiet {
@@ -107,7 +134,29 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
             Terminal.printError(
                 "pages from another crawl go to the module's first step: choose another with --node")
         }
-        if summary.items == 0 || hasLosses { throw ExitError(ExitError.failed) }
+        if summary.items == 0 || hasLosses || summary.cutOff > 0 { throw ExitError(ExitError.failed) }
+    }
+
+    /// The fields of `--record-fields`, which no other field may be named after.
+    private func addedFields(_ plan: CrawlPlan) throws -> [DeclaredFieldType] {
+        guard recordFields else { return [] }
+        let declared = try plan.declaredModules()?.flatMap { $0.itemFields ?? [] } ?? []
+        let own = select.map(SiteField.name(in:)) + declared
+        if let taken = RecordFields.types.first(where: { own.contains($0.field) }) {
+            throw ExitError(ExitError.wrongUse, "--record-fields writes \(taken.field); choose another name")
+        }
+        return RecordFields.types
+    }
+
+    private func sources() throws -> [ArchiveSource] {
+        let sources = try warc.flatMap { place in
+            try RemoteArchives.sources(at: place, copying: !stream)
+                ?? Self.archives(at: place).map { ArchiveSource(path: $0) }
+        }
+        if !stream, let pipe = sources.first(where: \.isStream) {
+            throw ExitError(ExitError.wrongUse, "--warc \(pipe.name) can be read only once: add --stream")
+        }
+        return sources
     }
 
     /// The path itself, or for a directory the WARC files below it, in the order of their paths.

@@ -6,6 +6,7 @@ internal import Synchronization
 /// Saves files to S3, and downloads seed lists and archives from it.
 final class S3FileStore: RemoteFileStore {
     private static let readRetryMs = 10_000
+    private static let rangeBytes: Int = 4 << 20
 
     /// By directory URL. They stay open, since nothing marks the last file of a directory.
     private let directories = Mutex<[String: S3FileDirectory]>([:])
@@ -38,6 +39,59 @@ final class S3FileStore: RemoteFileStore {
                 throw AWSError("expected the URL of an object, not of a directory")
             }
             try await objects.client.download(key ?? location.key, to: file, bytesMax: bytesMax)
+        }
+    }
+
+    /// Reads the object in ranges, so that a retry repeats no byte and a slow reader holds no connection.
+    func stream(_ url: String, key: String, to pipe: FileDescriptor) throws(RemoteFileError) {
+        try Self.wait(url) { _, objects throws(AWSError) in
+            var range = try await Self.range(of: key, from: 0, tag: nil, objects.client).get()
+            var offset = 0
+            while true {
+                offset += range.bytes.count
+                let (start, last) = (offset, range)
+                let next =
+                    start < last.total
+                    ? Task { await Self.range(of: key, from: start, tag: last.tag, objects.client) } : nil
+                do throws(FileDescriptor.Failure) {
+                    try await BlockingPool.disk.run { () throws(FileDescriptor.Failure) in
+                        try pipe.write(last.bytes)
+                    }
+                } catch {
+                    next?.cancel()
+                    throw AWSError("its reader has stopped (\(error.reason))")
+                }
+                guard let next else { return }
+                range = try await next.value.get()
+            }
+        }
+    }
+
+    private typealias ObjectRange = (bytes: [UInt8], total: Int, tag: String?)
+
+    /// - Parameter tag: The ETag of the earlier ranges, so that an object that was replaced fails.
+    private static func range(of key: String, from start: Int, tag: String?, _ client: S3Client) async
+        -> Result<ObjectRange, AWSError>
+    {
+        var request = S3Request("GET", key)
+        request.headers = [HeaderField("range", "bytes=\(start)-\(start + rangeBytes - 1)")]
+        if let tag { request.headers.append(HeaderField("if-match", tag)) }
+        // An empty object has no first range.
+        if start == 0 { request.expected = [416] }
+        do throws(AWSError) {
+            let response = try await client.send(request)
+            if response.status == 416 { return .success(([], 0, nil)) }
+            let count = response.body.count
+            if response.status == 200, start == 0, !response.isTruncated {
+                return .success((response.body, count, nil))
+            }
+            let parts = (response.header("content-range") ?? "").split(separator: "/")
+            guard parts.count == 2, parts[0] == "bytes \(start)-\(start + count - 1)", count > 0,
+                let total = Int(parts[1])
+            else { throw AWSError("the server did not send the requested range of the object") }
+            return .success((response.body, total, response.header("etag")))
+        } catch {
+            return .failure(error)
         }
     }
 

@@ -16,6 +16,9 @@ package protocol RemoteFileStore: Sendable {
     /// Writes the URL's object to a file, or that of a key from `list`. Blocks.
     func download(_ url: String, key: String?, to file: FileDescriptor, bytesMax: Int) throws(RemoteFileError)
 
+    /// Writes the object of a key from `list` to a pipe, each byte once. Blocks.
+    func stream(_ url: String, key: String, to pipe: FileDescriptor) throws(RemoteFileError)
+
     /// Uploads a complete file below a directory's URL.
     func save(
         _ file: FileDescriptor, size: Int, hash: ContentHash, as name: FileName, in directory: String,
@@ -53,6 +56,12 @@ package enum RemoteFiles {
 
     /// A URL as messages show it.
     package static func place(of url: String) -> String { Redaction.text(String(url.prefix { $0 != "?" })) }
+
+    /// The same for the object of a key that `list` has returned for the URL.
+    package static func place(of url: String, key: String) -> String {
+        let parts = place(of: url).split(separator: "/", maxSplits: 3, omittingEmptySubsequences: false)
+        return parts.prefix(3).joined(separator: "/") + "/" + key
+    }
 
     /// Downloads an object to a file without a name. Nil if the text is not a store's URL. Blocks.
     package static func open(_ url: String, bytesMax: Int) throws(RemoteFileError) -> FileDescriptor? {

@@ -23,6 +23,8 @@ public struct ArchiveReplay: Sendable {
         public var damaged = 0
         /// Pages whose item was dropped as a duplicate.
         package var dropped = 0
+        /// The archives that a single pass could not read to their end.
+        package var cutOff = 0
         /// The first ten messages about missing bodies, failed pages, and damaged or truncated files.
         public var notices: [String] = []
 
@@ -34,6 +36,12 @@ public struct ArchiveReplay: Sendable {
 
         fileprivate mutating func note(_ text: String) {
             if notices.count < 10 { notices.append(text) }
+        }
+
+        fileprivate mutating func noteDamage(in answers: borrowing ArchivedAnswers) {
+            damaged += answers.damageCount
+            for error in answers.damage { note("\(error); skipped to the next valid record") }
+            if let truncation = answers.truncation { note(truncation.description) }
         }
 
         fileprivate mutating func add(_ other: Summary) {
@@ -79,6 +87,22 @@ public struct ArchiveReplay: Sendable {
             while !pages.isEmpty { try await writeFirst() }
         }
 
+        mutating func cancel() {
+            while let page = pages.popFirst() { page.task.cancel() }
+        }
+
+        /// Closes the sinks, whose manifests say whether all archives were read to their end.
+        func close() async throws -> Summary {
+            for sink in sinks {
+                if summary.cutOff == 0 {
+                    (sink as? any UploadingSink)?.runHasCompleted()
+                    (sink as? any FileSink)?.files.setComplete(true)
+                }
+                try await sink.close()
+            }
+            return summary
+        }
+
         private mutating func writeFirst() async throws {
             guard let page = pages.popFirst() else { return }
             bytes -= page.bytes
@@ -94,6 +118,8 @@ public struct ArchiveReplay: Sendable {
 
     /// Whether pages are parsed on all cores. Set it only if a page's items do not depend on earlier pages.
     package var isConcurrent: Bool = false
+    /// Whether items get the `RecordFields` of their page.
+    package var namesRecords: Bool = false
     /// The usage settings, whose purposes add to the module's own.
     package var usage = UsageConfiguration()
     private let module: CompiledModule
@@ -142,19 +168,24 @@ public struct ArchiveReplay: Sendable {
     /// Errors: `WARCError` for a file that is not an archive, and `SinkError`. Memory: one page, and a few
     /// bytes per URL.
     public func run(_ paths: [String], to sinks: [any Sink]) async throws -> Summary {
+        try await run(sources: paths.map { ArchiveSource(path: $0) }, to: sinks)
+    }
+
+    /// The same for sources that are no streams.
+    package func run(sources: [ArchiveSource], to sinks: [any Sink]) async throws -> Summary {
+        let paths = sources.map(\.path)
         let survey = try skim(paths) ?? survey(paths)
-        var window = Window(pagesMax: isConcurrent ? 8 * ResourcePlan.process.parsers : 1, sinks: sinks)
-        defer { while let page = window.pages.popFirst() { page.task.cancel() } }
+        var window = window(to: sinks)
+        defer { window.cancel() }
         if let superseded = survey.captures?.superseded, superseded > 0 {
             window.summary.note(
                 "repeated captures skipped: \(superseded); each URL is replayed once, from"
                     + " its last successful capture if it has one")
         }
-        if !module.purposes(under: usage).isEmpty { window.summary.note(UsageConfiguration.ownSignalsNotice) }
         let originals = survey.originals
         var number = 0
-        for path in paths {
-            var answers = try ArchivedAnswers(path: path, blockBytesMax: 1 << 30)
+        for source in sources {
+            var answers = try ArchivedAnswers(path: source.path, blockBytesMax: 1 << 30)
             while let answer = try answers.next() {
                 number += 1
                 guard isPage(answer), survey.captures?.contains(answer, number: number) ?? true else {
@@ -164,16 +195,61 @@ public struct ArchiveReplay: Sendable {
                     window.summary.warningTable.add(.replaySkipped(answer.record.url, module: other))
                     continue
                 }
-                let page = Window.Page { try await replay(answer, in: path, originals) }
+                let page = Window.Page {
+                    try await replay(answer, in: source, ArchivedResponse(answer.record, originals: originals))
+                }
                 try await window.add(page, bytes: answer.record.blockBytes)
             }
             try await window.writeAll()
-            window.summary.damaged += answers.damageCount
-            for error in answers.damage { window.summary.note("\(error); skipped to the next valid record") }
-            if let truncation = answers.truncation { window.summary.note(truncation.description) }
+            window.summary.noteDamage(in: answers)
         }
-        for sink in sinks { try await sink.close() }
-        return window.summary
+        return try await window.close()
+    }
+
+    /// Replays every capture in one pass, and closes the sinks.
+    ///
+    /// Errors: as `run`. Memory: does not grow with the input.
+    package func stream(_ sources: [ArchiveSource], to sinks: [any Sink]) async throws -> Summary {
+        var window = window(to: sinks)
+        defer { window.cancel() }
+        var recent = RecentOriginals()
+        for source in sources {
+            let input = try source.open()
+            var answers = try ArchivedAnswers(source, input)
+            var isEmpty = true
+            while let answer = try answers.next() {
+                isEmpty = false
+                recent.add(answer.record)
+                guard isPage(answer) else { continue }
+                guard let payload = recent.payload(of: answer.record) else {
+                    window.summary.warningTable.add(.revisitUnresolved(answer.record.url))
+                    continue
+                }
+                let page = Window.Page {
+                    try await replay(answer, in: source, ArchivedResponse(answer.record, payload: payload))
+                }
+                try await window.add(page, bytes: payload.blockBytes)
+            }
+            try await window.writeAll()
+            window.summary.noteDamage(in: answers)
+            // A failed download looks like an empty pipe.
+            let isEmptyStream = isEmpty && source.isStream
+            if let error = input.downloadError {
+                window.summary.note("cannot read \(source.name.debugDescription) to its end: \(error)")
+            } else if isEmptyStream {
+                window.summary.note("\(source.name.debugDescription) ended without a response")
+            }
+            if input.downloadError != nil || answers.truncation != nil || isEmptyStream {
+                window.summary.cutOff += 1
+            }
+        }
+        return try await window.close()
+    }
+
+    private func window(to sinks: [any Sink]) -> Window {
+        var window = Window(pagesMax: isConcurrent ? 8 * ResourcePlan.process.parsers : 1, sinks: sinks)
+        if !module.purposes(under: usage).isEmpty { window.summary.note(UsageConfiguration.ownSignalsNotice) }
+        return window
     }
 
     /// A survey that decompresses only the headers of responses. It cannot tell whether they are intact, so
@@ -237,25 +313,26 @@ public struct ArchiveReplay: Sendable {
 
     // MARK: One page
 
-    private func replay(_ answer: ArchivedAnswers.Answer, in path: String, _ originals: ArchivedOriginals)
+    private func replay(_ answer: ArchivedAnswers.Answer, in source: ArchiveSource, _ stored: ArchivedResponse)
         async throws -> (items: ItemBatch, summary: Summary)
     {
         var summary = Summary()
-        switch try ArchivedResponse(answer.record, originals: originals) {
+        switch stored {
         case .read(let url, let response):
             let purposes = module.purposes(under: usage)
             guard !purposes.isEmpty,
                 let reason = OriginUsage().preferences(for: url, Download(response)).reason(against: purposes)
             else {
                 let items = try await items(of: answer, url, response, &summary)
-                return (items, summary)
+                return (namesRecords ? RecordFields(of: answer, in: source).added(to: items) : items, summary)
             }
             summary.warningTable.add(
                 .usageReserved(url, reason: reason, remedy: "ask the publishers for permission"))
         case .unreadable(let reason):
             summary.missing += 1
             let url = (answer.record.url ?? "").debugDescription
-            summary.note("\(path.debugDescription), byte \(answer.place.offset): skipped \(url): \(reason)")
+            let file = source.name.debugDescription
+            summary.note("\(file), byte \(answer.place.offset): skipped \(url): \(reason)")
         }
         return (ItemBatch(), summary)
     }
@@ -319,9 +396,16 @@ public struct ArchiveReplay: Sendable {
 }
 
 extension CrawlWarning {
+    fileprivate static func revisitUnresolved(_ url: String?) -> CrawlWarning {
+        CrawlWarning(
+            code: "revisit_unresolved", example: HumanText.printable(url ?? ""),
+            cause: "revisit records were skipped, because their originals were not among the latest responses",
+            remedy: "for their rows, replay without --stream and with the archives that have the originals")
+    }
+
     fileprivate static func replaySkipped(_ url: String?, module: String) -> CrawlWarning {
         CrawlWarning(
-            code: "replay_skipped", subject: HumanText.printable(String(module.prefix(80))),
+            code: "replay_skipped", subject: HumanText.printable(module, charactersMax: 80),
             example: HumanText.printable(url ?? ""), cause: "pages that this other module archived were skipped",
             remedy: "replay them with their own --module, or without the other archives")
     }
