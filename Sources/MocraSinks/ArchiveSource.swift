@@ -34,7 +34,9 @@ package struct ArchiveSource: Sendable {
         if path == "-" { return Input(descriptor: STDIN_FILENO) }
         guard let key, let store = RemoteFiles.store(for: path) else { return Input(descriptor: nil) }
         var ends: [Int32] = [0, 0]
-        guard unsafe pipe(&ends) == 0 else { throw .cannotRead(path: name, reason: JSONLinesFile.reason(errno)) }
+        guard unsafe pipe(&ends) == 0 else {
+            throw .cannotRead(path: name, reason: JSONLinesFile.reason(errno))
+        }
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
         let (failure, writeEnd) = (CallbackSlot<RemoteFileError>(), ends[1])
         let input = Input(descriptor: ends[0], failure: failure)

@@ -76,7 +76,8 @@ package struct ArchivedOriginals: Sendable {
         return nil
     }
 
-    private func target(of reference: Reference, except visited: Set<ArchivedAnswers.Location>) -> Candidate? {
+    private func target(of reference: Reference, except visited: Set<ArchivedAnswers.Location>) -> Candidate?
+    {
         let keys = reference.keys
         func matches(_ key: URLFingerprint?) -> [Candidate] {
             (key.flatMap { candidates[$0] } ?? []).filter { !visited.contains($0.place) }
@@ -133,7 +134,8 @@ struct RevisitOriginal: Sendable {
 package struct RecentOriginals {
     private static let bytesMax: Int = 16 << 20
 
-    private var records: FirstInFirstOut<(keys: [URLFingerprint], number: Int, bytes: Int)> = FirstInFirstOut()
+    private var records: FirstInFirstOut<(keys: [URLFingerprint], number: Int, bytes: Int)> =
+        FirstInFirstOut()
     private var byKey: [URLFingerprint: (record: WARCRecord, number: Int)] = [:]
     private var bytes: Int = 0
     private var count: Int = 0

@@ -45,25 +45,26 @@ final class S3FileStore: RemoteFileStore {
     /// Reads the object in ranges, so that a retry repeats no byte and a slow reader holds no connection.
     func stream(_ url: String, key: String, to pipe: FileDescriptor) throws(RemoteFileError) {
         try Self.wait(url) { _, objects throws(AWSError) in
-            var range = try await Self.range(of: key, from: 0, tag: nil, objects.client).get()
+            var current = try await Self.range(of: key, from: 0, tag: nil, objects.client).get()
             var offset = 0
             while true {
-                offset += range.bytes.count
-                let (start, last) = (offset, range)
-                let next =
-                    start < last.total
-                    ? Task { await Self.range(of: key, from: start, tag: last.tag, objects.client) } : nil
-                do throws(FileDescriptor.Failure) {
-                    try await BlockingPool.disk.run { () throws(FileDescriptor.Failure) in
-                        try pipe.write(last.bytes)
-                    }
-                } catch {
-                    next?.cancel()
-                    throw AWSError("its reader has stopped (\(error.reason))")
-                }
-                guard let next else { return }
-                range = try await next.value.get()
+                offset += current.bytes.count
+                let (start, last) = (offset, current)
+                guard start < last.total else { return try await Self.write(last.bytes, to: pipe) }
+                // A child task stays on this thread, while the reader may block the shared pool.
+                async let next = Self.range(of: key, from: start, tag: last.tag, objects.client)
+                try await Self.write(last.bytes, to: pipe)
+                let result = await next
+                current = try result.get()
             }
+        }
+    }
+
+    private static func write(_ bytes: [UInt8], to pipe: FileDescriptor) async throws(AWSError) {
+        do throws(FileDescriptor.Failure) {
+            try await BlockingPool.disk.run { () throws(FileDescriptor.Failure) in try pipe.write(bytes) }
+        } catch {
+            throw AWSError("its reader has stopped (\(error.reason))")
         }
     }
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from harness import Lab, Skip, wait_until
+from harness import ROOT, Lab, Skip, wait_until
 from serving import Reply, Request, Server
 
 __all__ = ["Lab", "Reply", "Skip", "wait_until"]
@@ -68,6 +68,14 @@ def start(lab: Lab, *arguments: Any) -> subprocess.Popen[bytes]:
     lab.callback(process.wait)
     lab.callback(process.kill)
     return process
+
+
+def reader(program: str) -> Path:
+    """A program of the environment that has the packages of requirements.txt."""
+    path = ROOT / ".build/readers/bin" / program
+    if not path.exists():
+        raise Skip("pywb and webdataset are not installed: run make test-full PART=sinks")
+    return path
 
 
 def read_items(path: Path) -> list[Item]:

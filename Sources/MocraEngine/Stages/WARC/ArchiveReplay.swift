@@ -196,7 +196,8 @@ public struct ArchiveReplay: Sendable {
                     continue
                 }
                 let page = Window.Page {
-                    try await replay(answer, in: source, ArchivedResponse(answer.record, originals: originals))
+                    try await replay(
+                        answer, in: source, ArchivedResponse(answer.record, originals: originals))
                 }
                 try await window.add(page, bytes: answer.record.blockBytes)
             }
@@ -313,7 +314,9 @@ public struct ArchiveReplay: Sendable {
 
     // MARK: One page
 
-    private func replay(_ answer: ArchivedAnswers.Answer, in source: ArchiveSource, _ stored: ArchivedResponse)
+    private func replay(
+        _ answer: ArchivedAnswers.Answer, in source: ArchiveSource, _ stored: ArchivedResponse
+    )
         async throws -> (items: ItemBatch, summary: Summary)
     {
         var summary = Summary()
@@ -399,14 +402,16 @@ extension CrawlWarning {
     fileprivate static func revisitUnresolved(_ url: String?) -> CrawlWarning {
         CrawlWarning(
             code: "revisit_unresolved", example: HumanText.printable(url ?? ""),
-            cause: "revisit records were skipped, because their originals were not among the latest responses",
+            cause:
+                "revisit records were skipped, because their originals were not among the latest responses",
             remedy: "for their rows, replay without --stream and with the archives that have the originals")
     }
 
     fileprivate static func replaySkipped(_ url: String?, module: String) -> CrawlWarning {
         CrawlWarning(
             code: "replay_skipped", subject: HumanText.printable(module, charactersMax: 80),
-            example: HumanText.printable(url ?? ""), cause: "pages that this other module archived were skipped",
+            example: HumanText.printable(url ?? ""),
+            cause: "pages that this other module archived were skipped",
             remedy: "replay them with their own --module, or without the other archives")
     }
 }
