@@ -108,6 +108,7 @@ extension CrawlPlan {
         plan.select = (select ?? []).sorted()
         plan.detectsLanguage = detectsLanguage
         plan.writesLinks = writesLinks
+        plan.keepsNoindex = keepsNoindex
         let ignored = ChangePlan(
             ignoredSelectors: changes?.ignoredSelectors?.sorted(), ignoredPatterns: changes?.ignoredPatterns)
         if ignored != ChangePlan() { plan.changes = ignored }

@@ -26,6 +26,12 @@ package struct ContentOptions: ParsableArguments {
     var detectLanguage: Bool = false
     @Flag(help: "Add each HTML page's links as outlinks, with their absolute URL, anchor text and rel.")
     var links: Bool = false
+    @Flag(
+        help: """
+            Write items for pages marked noindex too, for a site's audit. robots.txt and nofollow still \
+            apply. Refused with a usage purpose.
+            """)
+    var keepNoindex: Bool = false
 
     package init() {}
 
@@ -35,6 +41,7 @@ package struct ContentOptions: ParsableArguments {
         crawl.content = plan
         crawl.detectsLanguage = detectLanguage ? true : nil
         crawl.writesLinks = links ? true : nil
+        crawl.keepsNoindex = keepNoindex ? true : nil
     }
 
     /// Nil if no option about content was given.

@@ -57,9 +57,24 @@ extension CrawlPlan {
         guard purposes.map({ ["", "-"].contains($0) }) != true else {
             throw ExitError(ExitError.wrongUse, "--purpose needs a value: ai-train, ai-input or search")
         }
+        try checkKeepsNoindex(under: configuration.usage)
         guard configuration.usage.purposes.isEmpty || !checksLinks else {
             throw ExitError(
                 ExitError.wrongUse, "--check-links must read every page: omit --purpose and usage.purpose")
+        }
+    }
+
+    /// A purpose means that the content is used, and not only audited.
+    package func checkKeepsNoindex(under usage: UsageConfiguration) throws(ExitError) {
+        guard keepsNoindex == true else { return }
+        guard module == nil else {
+            throw ExitError(
+                ExitError.wrongUse, "the \(moduleFlag) file defines the items: omit --keep-noindex")
+        }
+        guard usage.purposes.isEmpty else {
+            throw ExitError(
+                ExitError.wrongUse,
+                "--keep-noindex is for audits, and cannot be used with --purpose or usage.purpose")
         }
     }
 

@@ -37,6 +37,7 @@ extension CrawlCommand {
                     ?? StreamedSeeds(seedFiles, canonicalization: canonicalization),
                 headers: try headers(plan), fields: fields, features: features, cookies: cookies,
                 followsCookies: plan.cookies != nil)
+            list.keepsNoindex = plan.keepsNoindex == true
             list.columns = outputs.listColumns
             list.changes = changes
             return try engine.register(list)
@@ -45,6 +46,7 @@ extension CrawlCommand {
             starts: starts, allowedHosts: try allowedHosts(plan), headers: try headers(plan),
             sitemaps: plan.sitemap, fields: fields, cookies: cookies, followsCookies: plan.cookies != nil)
         site.features = features
+        site.keepsNoindex = plan.keepsNoindex == true
         site.bareDomains = BareDomains(
             try (plan.bareStarts ?? []).map { Seed(try WebURL($0), isBareDomain: true) })
         site.relations = plan.followRel ?? []

@@ -10,11 +10,13 @@ package enum PageExpression: Sendable {
     case header(String)
     /// The URLs of the page's links with this relation.
     case rel(String)
+    /// A query of the response's headers, address, protocol and certificate.
+    case response(JSONPath)
     /// Two or more selectors, each applied to the matches of the one before.
     case chain([PageExpression])
 
     /// The names of the selector languages, as written in commands and module files.
-    package static let languages = ["css", "xpath", "json", "regex", "js", "header", "rel"]
+    package static let languages = ["css", "xpath", "json", "regex", "js", "header", "rel", "response"]
 
     private static let link = TextPattern(literal: #"\s+>>\s*(\#(languages.joined(separator: "|"))):"#)
 
@@ -30,7 +32,7 @@ package enum PageExpression: Sendable {
             guard let step = try Self.step(language, String(rest[..<range.lowerBound]), namespaces) else {
                 return nil
             }
-            guard match.value != "header", match.value != "rel" else {
+            guard !["header", "rel", "response"].contains(match.value) else {
                 let offset = text.count - rest[range.upperBound...].count - match.value.count - 1
                 throw .selector(text, offset: offset, reason: "\(match.value): can only start a chain")
             }
@@ -52,6 +54,7 @@ package enum PageExpression: Sendable {
         case "js": .js(try name(text, punctuation: "_$.", example: "window.__STATE__"))
         case "header": .header(try name(text, punctuation: "!#$%&'*+-.^_`|~", example: "etag").lowercased())
         case "rel": .rel(try name(text, punctuation: "-_.=:/", example: "canonical or hreflang=de"))
+        case "response": .response(try JSONPath(text))
         default: nil
         }
     }
@@ -80,7 +83,7 @@ package enum PageExpression: Sendable {
     /// Whether it selects the same from every part of a page.
     package var isPageLevel: Bool {
         switch steps[0] {
-        case .header, .rel: true
+        case .header, .rel, .response: true
         case .xpath(let expression): expression.isAbsolute
         default: false
         }
@@ -105,6 +108,7 @@ extension PageExpression: CustomStringConvertible {
         case .js(let name): "js \(name.debugDescription)"
         case .header(let name): "header \(name.debugDescription)"
         case .rel(let type): "rel \(type.debugDescription)"
+        case .response(let path): "response \(path.description.debugDescription)"
         case .chain(let steps): steps.map(\.description).joined(separator: " >> ")
         }
     }

@@ -27,6 +27,8 @@ public struct OwnedAnswer: Sendable {
     package var isBodySkipped = false
     /// Set if the body is a rendered DOM.
     package var rendering: RenderResult?
+    /// Nil unless mocra's own client has received it.
+    package var connection: ConnectionFacts?
 
     public init(status: Int, headers: [HeaderField] = [], body: [UInt8] = []) {
         self.status = status
@@ -123,6 +125,13 @@ public struct Download: ~Copyable, Sendable {
         }
     }
 
+    var connection: ConnectionFacts? {
+        switch content {
+        case .lease(let response): return response.connection
+        case .owned(let answer): return answer.connection
+        }
+    }
+
     /// Whether the body is large media that was not downloaded in full.
     var isBodySkipped: Bool {
         switch content {
@@ -154,6 +163,7 @@ public struct Download: ~Copyable, Sendable {
             response.forEachHeader { answer.headers.append(HeaderField($0, $1)) }
             (answer.wireBytes, answer.isTruncated) = (wireBytes, isTruncated)
             (answer.timing, answer.remoteAddress) = (timing, remoteAddress)
+            answer.connection = response.connection
             return answer
         }
     }

@@ -119,6 +119,8 @@ extension Response {
                 .map(PagePart.value)
         case (.header(let name), _): return headers(name).map(PagePart.text)
         case (.rel(let type), _): return links(rel: type).map { .text($0.url.href) }
+        case (.response(let path), _):
+            return json(path, in: .text(ResponseFacts(download).text)).nodes.map(PagePart.value)
         case (.chain, _): return select(step, in: part, wantsFirst: wantsFirst)
         }
     }

@@ -6,7 +6,7 @@ internal import MocraFastPath
 struct ShellQuery {
     static let help = """
         css:SELECTOR     print the matches, as --select does; the selector may end in ::text or ::attr(NAME)
-        xpath:EXPRESSION, json:PATH, regex:PATTERN, js:VARIABLE, header:NAME, rel:TYPE
+        xpath:EXPRESSION, json:PATH, regex:PATTERN, js:VARIABLE, header:NAME, rel:TYPE, response:PATH
                          chain selectors with >>, as in css:script >> json:$.id
         html [SELECTOR]  print the HTML of the matches, by default of the last selector
         suggest TEXT     print selectors that find this text

@@ -1,4 +1,4 @@
-// sources: all but tls.c tls_chains.c tls_context.c tls_files.c tls_library.c tls_roots.c tls_sessions.c
+// sources: all but tls*.c
 // libraries: nghttp2 cares uring brotlidec zstd deflate
 // libFuzzer entry for what an HTTP/2 server sends. A loop's connection is made by hand, without a socket and
 // with TLS that passes bytes through; the first byte says how many fetches are its streams and of which kind,
@@ -66,6 +66,12 @@ int mocra_tls_handshake(mocra_tls *tls, char *reason, size_t reason_size) {
 bool mocra_tls_is_http2(const mocra_tls *tls) {
     (void)tls;
     return true;
+}
+void mocra_certificate_retain(mocra_certificate *certificate) {
+    (void)certificate;
+}
+void mocra_certificate_release(mocra_certificate *certificate) {
+    (void)certificate;
 }
 mocra_tls_facts mocra_tls_describe(const mocra_tls *tls) {
     (void)tls;

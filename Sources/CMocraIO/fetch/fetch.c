@@ -356,6 +356,8 @@ void fetch_reset_response(mocra_loop *loop, fetch *item) {
     item->response.encoded_body = item->response.trailers = (mocra_slice){0};
     mocra_decoder_destroy(item->decoder);
     item->decoder = NULL;
+    if (item->response.certificate != NULL) mocra_certificate_release(item->response.certificate);
+    item->response.certificate = NULL;
     item->response.head = NULL;
     item->response.head_data = NULL;
     item->response.segments = NULL;

@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "mocra_address.h"
+#include "mocra_bytes.h"
 #include "mocra_error.h"
 #include "mocra_http1.h"
 #include "mocra_proxy_machine.h"
@@ -148,6 +149,14 @@ typedef struct mocra_slice {
     uint64_t length;
 } mocra_slice;
 
+// A server's certificate. It is reference-counted, and any thread may use it.
+typedef struct mocra_certificate mocra_certificate;
+void mocra_certificate_retain(mocra_certificate *certificate);
+void mocra_certificate_release(mocra_certificate *certificate);  // also takes NULL
+// Appends lines of a label, a space and a value: subject, issuer, not_before, not_after, and a name for each
+// DNS name and IP address. Returns MOCRA_OK or MOCRA_ERR_MEMORY.
+int mocra_certificate_describe(const mocra_certificate *certificate, mocra_bytes *out);
+
 // A finished fetch. Times are points on CLOCK_MONOTONIC in ns, 0 when the phase did not happen.
 typedef struct mocra_response {
     const uint8_t *head_data;  // the base of `head`'s spans; NULL if the fetch failed
@@ -170,8 +179,9 @@ typedef struct mocra_response {
     uint64_t requested_ns;
     uint64_t first_byte_ns;
     uint64_t finished_ns;
-    uint16_t tls_version;    // 0x0303, 0x0304; 0 without TLS
-    const char *tls_cipher;  // its name in IANA's registry, or NULL; lives as long as the process
+    uint16_t tls_version;            // 0x0303, 0x0304; 0 without TLS
+    const char *tls_cipher;          // its name in IANA's registry, or NULL; lives as long as the process
+    mocra_certificate *certificate;  // the server's, also after a resumption; NULL without TLS
     // The peer's address, or for a look-up the first one to try. Its length is 0 if there is none, or with a
     // proxy.
     mocra_address address;

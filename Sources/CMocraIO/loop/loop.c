@@ -180,6 +180,7 @@ void mocra_loop_destroy(mocra_loop *loop) {
             mocra_bytes_free(&loop->fetch_chunks[i][k].trailers);
             mocra_bytes_free(&loop->fetch_chunks[i][k].body);
             mocra_bytes_free(&loop->fetch_chunks[i][k].encoded);
+            mocra_certificate_release(loop->fetch_chunks[i][k].response.certificate);
         }
         free(loop->fetch_chunks[i]);
     }

@@ -88,6 +88,9 @@ static void describe(const connection *item, fetch *owner) {
     mocra_tls_facts facts = mocra_tls_describe(item->tls);
     response->tls_version = facts.version;
     response->tls_cipher = facts.cipher;
+    if (facts.certificate != NULL) mocra_certificate_retain(facts.certificate);
+    if (response->certificate != NULL) mocra_certificate_release(response->certificate);
+    response->certificate = facts.certificate;
     if (facts.resumed) response->flags |= MOCRA_RESPONSE_TLS_RESUMED;
 }
 

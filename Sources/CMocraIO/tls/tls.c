@@ -388,6 +388,7 @@ mocra_tls_facts mocra_tls_describe(const mocra_tls *tls) {
         .version = (uint16_t)SSL_version(tls->openssl),
         .resumed = SSL_session_reused(tls->openssl) == 1,
         .cipher = SSL_CIPHER_standard_name(SSL_get_current_cipher(tls->openssl)),
+        .certificate = (struct mocra_certificate *)SSL_get0_peer_certificate(tls->openssl),
     };
 }
 

@@ -36,9 +36,10 @@ typedef struct mocra_tls_statistics {
 
 // The negotiated parameters, valid after the handshake.
 typedef struct mocra_tls_facts {
-    uint16_t version;    // 0x0303, 0x0304
-    bool resumed;        // with a session of an earlier connection
-    const char *cipher;  // its name in IANA's registry; lives as long as the process
+    uint16_t version;                       // 0x0303, 0x0304
+    bool resumed;                           // with a session of an earlier connection
+    const char *cipher;                     // its name in IANA's registry; lives as long as the process
+    struct mocra_certificate *certificate;  // borrowed from the session, or NULL
 } mocra_tls_facts;
 
 // Fails with TLS_CA_FILE, TLS_FILE, TLS_CLIENT_CERT or MEMORY, and writes a message to `reason`. If

@@ -133,6 +133,7 @@ package final class CompiledModule: Sendable {
     let stream: TaskStreamOptions?
     let definition: String
     let selectedFields: [String]
+    let keepsNoindex: Bool
     let login: (any Login)?
     let preProcess: (@Sendable (ModuleContext) async throws -> Void)?
     let postProcess: (@Sendable (ModuleContext, RunSummary) async throws -> Void)?
@@ -231,6 +232,7 @@ package final class CompiledModule: Sendable {
         try Self.check(cookies, module.name)
         (changes, itemKey, stream) = (options.changes, options.itemKey, options.stream)
         (definition, selectedFields) = (options.definition, options.selectedFields)
+        keepsNoindex = options.keepsNoindex
         nodeIndices = indices
         stepIdentities = nodes.map { URLFingerprint(Array("\(module.name)/\($0.key.name)".utf8).span) }
         taskRules = module.taskRules
@@ -264,6 +266,7 @@ package final class CompiledModule: Sendable {
         stream = other.stream
         definition = other.definition
         selectedFields = other.selectedFields
+        keepsNoindex = other.keepsNoindex
         login = other.login
         preProcess = other.preProcess
         postProcess = other.postProcess

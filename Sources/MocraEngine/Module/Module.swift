@@ -118,6 +118,8 @@ public struct ModuleOptions: Sendable {
     var definition = ""
     /// The fields that a site crawl selects.
     var selectedFields: [String] = []
+    /// As `SiteModule.keepsNoindex`.
+    var keepsNoindex: Bool = false
     var media = MediaUse.read
     /// Whether each response gives an item, so that an item is no sign that a page had content.
     var listsPages = false

@@ -12,7 +12,8 @@ public struct SiteField: Sendable {
     }
 
     /// Parses `price=css:.price::text` for the first match, or `links[]=css:a::attr(href)` for all. The other
-    /// prefixes are `xpath:`, `json:`, `regex:`, `js:`, `header:` and `rel:`, and `>>` chains expressions.
+    /// prefixes are `xpath:`, `json:`, `regex:`, `js:`, `header:`, `rel:` and `response:`, and `>>` chains
+    /// expressions.
     ///
     /// Errors: `Fault`, which describes the error and the expected form.
     public init(_ text: String) throws(Fault) {
@@ -31,8 +32,8 @@ public struct SiteField: Sendable {
         guard let found else {
             throw Fault(
                 description: "\(text): give NAME=css:SELECTOR, NAME=xpath:EXPRESSION, NAME=json:PATH,"
-                    + " NAME=regex:PATTERN, NAME=js:VARIABLE, NAME=header:NAME or NAME=rel:TYPE,"
-                    + " and NAME[]=… for all matches")
+                    + " NAME=regex:PATTERN, NAME=js:VARIABLE, NAME=header:NAME, NAME=rel:TYPE or"
+                    + " NAME=response:PATH, and NAME[]=… for all matches")
         }
         expression = takesAll ? found.includingEmptyCells : found
         let isName = !name.isEmpty && name.allSatisfy { $0.isLetter || $0.isNumber || "_-".contains($0) }
@@ -69,7 +70,7 @@ public struct SiteField: Sendable {
         // Invalid JSON is an error only if the response is declared as JSON.
         case .json: return type?.isJSON == true || type?.isJSONLines == true || page.isUndeclaredJSON
         case .regex, .js: return type?.isText ?? true
-        case .header, .rel, .chain: return true
+        case .header, .rel, .response, .chain: return true
         }
     }
 }

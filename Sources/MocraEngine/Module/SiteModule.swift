@@ -16,6 +16,8 @@ public struct SiteModule: Module {
     public let cookies: [Cookie]
     private let followsCookies: Bool
     package var features: SiteFeatures?
+    /// Whether pages that are marked `noindex` get their items.
+    package var keepsNoindex: Bool = false
     /// The seeds in `starts` that may fall back to HTTP.
     package var bareDomains: BareDomains = BareDomains()
     /// The ranks of its seeds, for a run that does not store them.
@@ -69,12 +71,14 @@ public struct SiteModule: Module {
         options.listsPages = true
         (options.changes, options.definition) = (changes?.tracking, changes?.definition ?? "")
         options.selectedFields = fields.map(\.name)
+        options.keepsNoindex = keepsNoindex
         return options
     }
     public var workflow: Workflow {
         let page = SitePage(
             starts: starts, usesSitemaps: usesSitemaps, fields: fields, features: features,
-            relations: relations, bareDomains: bareDomains, expandsSeeds: expandsSeeds)
+            relations: relations, bareDomains: bareDomains, expandsSeeds: expandsSeeds,
+            keepsNoindex: keepsNoindex)
         return features?.workflow(around: page)
             ?? Workflow {
                 page
@@ -118,6 +122,7 @@ struct SitePage: Node, SitemapReadingNode {
     var bareDomains: BareDomains = BareDomains()
     /// Whether the entries of a seed that is a sitemap or a feed count as its links.
     var expandsSeeds: Bool = false
+    var keepsNoindex: Bool = false
 
     func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] {
         try await features?.links?.recordSeeds(starts)
@@ -132,7 +137,7 @@ struct SitePage: Node, SitemapReadingNode {
             guard context.isInScope else { return Self.checkedOnly(response) }
         }
         if usesSitemaps, let listed = readSitemap(response, &output) { return listed }
-        let isIndexable = !response.robots.forbidsIndexing(at: response.fetchedAt)
+        let isIndexable = keepsNoindex || !response.robots.forbidsIndexing(at: response.fetchedAt)
         let added = try await features?.fields(of: response, isIndexable: isIndexable, &output)
         addItem(of: response, context, isIndexable: isIndexable, added, to: &output)
         // Assets come first, so that one which is also a link is not refused for its host or depth.

@@ -110,6 +110,8 @@ public struct FetchResponse: ~Copyable, Sendable {
     /// The negotiated TLS parameters, or nil for plain HTTP.
     public var tls: FetchTLS? { unsafe FetchTLS(lease.response) }
 
+    package var connection: ConnectionFacts { unsafe ConnectionFacts(lease.response) }
+
     /// The server's address, or nil if a proxy was used.
     public var remoteAddress: InternetAddress? { unsafe InternetAddress(lease.response.pointee.address) }
 

@@ -17,6 +17,7 @@ public struct FetchStream: ~Copyable, Sendable {
     public let timing: FetchTiming
     /// The negotiated TLS parameters, or nil for plain HTTP.
     public let tls: FetchTLS?
+    package let connection: ConnectionFacts?
     let mailbox: StreamMailbox
 
     init(_ mailbox: StreamMailbox, head: StreamMailbox.Head) {
@@ -26,6 +27,7 @@ public struct FetchStream: ~Copyable, Sendable {
         isHTTP2 = head.isHTTP2
         timing = head.timing
         tls = head.tls
+        connection = head.connection
     }
 
     /// The value of the first field with this name, which is given in lower case.
@@ -98,6 +100,7 @@ final class StreamMailbox: Sendable {
         var isHTTP2 = false
         var timing = FetchTiming()
         var tls: FetchTLS?
+        var connection: ConnectionFacts?
     }
 
     /// Guard of `@unchecked Sendable`: resumed once, by the thread that removed it from the locked state.

@@ -87,6 +87,7 @@ extension RingLoop {
         unsafe head.isHTTP2 = response.pointee.flags & UInt32(MOCRA_RESPONSE_HTTP2) != 0
         head.timing = unsafe FetchTiming(response)
         head.tls = unsafe FetchTLS(response)
+        head.connection = unsafe ConnectionFacts(response)
         unsafe ResponseLease.forEachField(of: response) { head.headers.append(HeaderField($0, $1)) }
         return head
     }

@@ -18,7 +18,7 @@ package struct ListModule: Module {
     /// As `SiteModule.changes`.
     package var changes: (tracking: ChangeTracking, definition: String)?
     private let inputs: StreamedSeeds
-    private let page: ListPage
+    private var page: ListPage
     private let followsCookies: Bool
 
     /// - Parameter inputs: Files of `ListInput`s.
@@ -29,6 +29,12 @@ package struct ListModule: Module {
         (self.inputs, self.headers, self.cookies) = (inputs, headers, cookies)
         self.followsCookies = followsCookies
         page = ListPage(fields: fields, features: features)
+    }
+
+    /// As `SiteModule.keepsNoindex`.
+    package var keepsNoindex: Bool {
+        get { page.keepsNoindex }
+        set { page.keepsNoindex = newValue }
     }
 
     package var options: ModuleOptions {
@@ -85,6 +91,7 @@ private struct ListPage: Node {
 
     let fields: [SiteField]
     let features: SiteFeatures?
+    var keepsNoindex: Bool = false
 
     func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] { [] }
 
@@ -97,7 +104,7 @@ private struct ListPage: Node {
         } else if features?.links == nil {
             response.scanWithoutLinks()
         }
-        let isIndexable = !response.robots.forbidsIndexing(at: response.fetchedAt)
+        let isIndexable = keepsNoindex || !response.robots.forbidsIndexing(at: response.fetchedAt)
         found.features = try await features?.fields(of: response, isIndexable: isIndexable, &output)
         if isIndexable || found.features?.file != nil {
             extract(from: response, into: &found, context, &output)

@@ -31,7 +31,9 @@ final class PageValueStage: Feature, ResponseStage {
         let (url, summary) = (attempt.url, response.scan.summary)
         let signature = (summary.title ?? "")[...].stableHash &+ UInt64(response.bodyBytes)
         let namesOtherURL = summary.canonical.map { !$0.hasSuffix(url.requestTarget) } ?? false
-        let isUnindexed = response.robots.forbidsIndexing(at: response.fetchedAt)
+        let isUnindexed =
+            !context.modules[attempt.module].keepsNoindex
+            && response.robots.forbidsIndexing(at: response.fetchedAt)
         let count = attempt.services.updateWaste {
             $0.fetched(url, signature: signature, namesOtherURL: namesOtherURL, isUnindexed: isUnindexed)
         }
