@@ -109,6 +109,7 @@ extension CrawlCommand {
                                                  replaces it once a page has succeeded.
                     items.parquet                Typed columns
                     pages.warc.gz                An archive of the responses
+                    files.tar                    Downloaded files, as WebDataset shards
                     items.sqlite, items.db       Rows of a table
                     postgres:TABLE               Rows of a table
                     mysql://HOST/DATABASE/TABLE  Rows of a table
@@ -129,8 +130,9 @@ extension CrawlCommand {
             help: ArgumentHelp(
                 """
                 Extract a field from each page: NAME=css:SELECTOR, NAME=xpath:EXPRESSION, NAME=json:PATH, \
-                NAME=regex:PATTERN, NAME=js:VARIABLE, NAME=header:FIELD or NAME=rel:TYPE for the first \
-                match, NAME[]=… for all matches. Chain selectors with >>. Repeatable.
+                NAME=regex:PATTERN, NAME=js:VARIABLE, NAME=header:FIELD, NAME=rel:TYPE or \
+                NAME=response:PATH for the first match, NAME[]=… for all matches. Chain selectors with >>. \
+                Repeatable.
                 """, valueName: "field"))
         var select: [String] = []
         @Option(

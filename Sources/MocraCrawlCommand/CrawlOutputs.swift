@@ -19,7 +19,8 @@ package struct CrawlOutputs {
     ///
     /// - Parameter place: On a node, where the outputs `sink:NAME` are found.
     /// - Parameter added: The fields that the command adds to every item.
-    package init(_ plan: CrawlPlan, in place: JobPlace? = nil, adding added: [DeclaredFieldType] = []) throws {
+    package init(_ plan: CrawlPlan, in place: JobPlace? = nil, adding added: [DeclaredFieldType] = []) throws
+    {
         self.plan = plan
         let rotateBytes = try plan.rotate.map(Self.rotateBytes)
         outputs = try plan.outputs.map { output in
@@ -35,6 +36,7 @@ package struct CrawlOutputs {
         if let target = outputs.map(\.sink).repeatedUploadTarget {
             throw ExitError(ExitError.wrongUse, "-o: two sinks write to \(target): give each its own key")
         }
+        try plan.checkShards(isJob: place != nil)
         let archives = outputs.filter { $0.sink.isLocal && $0.sink.format == "warc" }.map(\.path)
         localArchives = archives
         let indexes = archives.map(WARCFiles.indexPath)
@@ -75,7 +77,7 @@ package struct CrawlOutputs {
         let leftOut = plan.content == nil ? nil : PageContent.leftOutField
         let defaults = known.filter { $0 != leftOut }
         columnNames = fields ?? defaults
-        let declared = modules.map { $0.map(\.itemFields) + [added.map(\.field)] } ?? [defaults]
+        let declared: [[String]?] = modules.map { $0.map(\.itemFields) + [added.map(\.field)] } ?? [defaults]
         columns = fields.map { .only($0) } ?? CSVColumns(declared: declared)
         fieldTypes =
             modules?.flatMap(\.fieldTypes)
@@ -114,7 +116,7 @@ package struct CrawlOutputs {
     /// Extensions of formats that no sink writes.
     private static let otherFormats: Set<String> = [
         "xlsx", "xls", "ods", "tsv", "xml", "html", "htm", "yaml", "yml", "toml", "md", "pdf", "avro",
-        "arrow", "feather", "orc", "sqlite", "sqlite3", "db", "sql", "pickle", "pkl", "msgpack", "zip", "tar",
+        "arrow", "feather", "orc", "sqlite", "sqlite3", "db", "sql", "pickle", "pkl", "msgpack", "zip",
         "bz2", "xz", "7z", "har", "wacz",
     ]
 
@@ -124,6 +126,7 @@ package struct CrawlOutputs {
         if suffix == "json", plan.outputArray != true {
             return "\(path) gets JSON Lines, one item per line; add --output-array for one JSON array"
         }
+        if suffix == "tar" { return "\(path) gets JSON Lines; tar shards are not compressed, so use .tar" }
         guard Self.otherFormats.contains(suffix) else { return nil }
         return
             "\(path) gets JSON Lines, because mocra does not write .\(suffix); use .jsonl, .csv or .warc.gz"
@@ -134,7 +137,7 @@ package struct CrawlOutputs {
 
     /// The files that a later pass continues instead of replacing.
     var continuedByPasses: [String] {
-        plan.rotates ? outputs.filter(\.sink.isLocal).map(\.path) : localArchives
+        outputs.filter { $0.sink.isLocal && (plan.rotates || !Self.takesItems($0.sink)) }.map(\.path)
     }
 
     /// The warning for a move to a cluster, whose parts would have one column more than the earlier ones.
@@ -148,7 +151,9 @@ package struct CrawlOutputs {
             + " read them by column name, as with DuckDB's union_by_name"
     }
 
-    var hasItems: Bool { outputs.contains { $0.sink.format != "warc" } }
+    var hasItems: Bool { outputs.contains { Self.takesItems($0.sink) } }
+
+    private static func takesItems(_ sink: ConfiguredSink) -> Bool { !["warc", "tar"].contains(sink.format) }
 
     /// The outputs as a node opens them. Those with a URL are named by their position.
     var ofJob: JobOutputs {
@@ -211,6 +216,7 @@ package struct CrawlOutputs {
         (destination.secretFile, destination.caFile) = (plan.outputSecret, plan.caFile)
         destination.rotateMs = try plan.rotateTime.map(rotateMs)
         let registry = ComponentRegistry.commandLine
+        if plan.shardOutputs.contains(output), !registry.isRemote(output) { return .tar(destination) }
         do throws(RegistryError) {
             let sink = try registry.sink(for: destination)
             guard sink.uploads, plan.rotates else { return sink }

@@ -113,7 +113,8 @@ struct FilePlan: Codable, Equatable {
         guard let directory else {
             if types.isEmpty && patterns.isEmpty { return nil }
             throw ExitError(
-                ExitError.wrongUse, "\(types.isEmpty ? "--save-match" : "--save-type") requires --save DIR")
+                ExitError.wrongUse,
+                "\(types.isEmpty ? "--save-match" : "--save-type") requires --save DIR or -o FILE.tar")
         }
         if let wrong = types.first(where: { FileTypes([$0]) == nil }) {
             throw ExitError(

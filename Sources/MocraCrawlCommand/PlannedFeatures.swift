@@ -19,14 +19,16 @@ extension CrawlPlan {
     ) throws -> SiteFeatures? {
         let comparesBodies = changes != nil && ((select ?? []).isEmpty || content != nil)
         let languages = try languageDetector()
-        guard content != nil || files != nil || comparesBodies || languages != nil || writesLinks == true
+        guard
+            content != nil || files != nil || savesFiles || comparesBodies || languages != nil
+                || writesLinks == true
         else {
             return nil
         }
         try makeOutputDirectories(isResuming: state.map { CrawlState.exists($0) } ?? false)
         let index = checksLinks || content?.dropsDuplicates == true ? try Self.index(state: state) : nil
         return SiteFeatures(
-            content: try content?.content(index: index), saving: try files?.saving(),
+            content: try content?.content(index: index), saving: try saving(),
             assets: files?.assetKinds ?? [],
             links: checksLinks
                 ? index.map { LinkRecorder(index: $0, canonicalization: canonicalization) } : nil,
@@ -102,14 +104,15 @@ extension CrawlPlan {
             return []
         }
         let names =
-            (try files?.saving() == nil ? [] : SavedFile.fieldNames)
+            (try saving() == nil ? [] : SavedFile.fieldNames)
+            + (shardOutputs.isEmpty ? [] : SavedFile.sampleFieldNames)
             + (detectsLanguage == true ? [SiteFeatures.languageField] : [])
             + (writesLinks == true ? [SiteFeatures.linksField] : [])
             + (try content?.content(index: nil).fieldNames ?? [])
         if let taken = (select ?? []).map(SiteField.name(in:)).first(where: names.contains) {
             let flag =
                 [SiteFeatures.languageField: "--detect-language", SiteFeatures.linksField: "--links"][taken]
-                ?? "--content or --save"
+                ?? (SavedFile.sampleFieldNames.contains(taken) ? "-o FILE.tar" : "--content or --save")
             throw ExitError(ExitError.wrongUse, "--select: \(flag) writes \(taken); choose another name")
         }
         return names + (changes == nil ? [] : ChangeItem.fieldNames)

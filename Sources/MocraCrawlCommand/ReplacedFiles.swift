@@ -29,7 +29,7 @@ private struct FileIdentity: Equatable {
 extension CrawlOutputs {
     /// The files with content that the outputs would truncate or delete.
     func replacedFiles(appending: [String]) -> [String] {
-        let formats = ["jsonl", "csv", "parquet", "warc"]
+        let formats = ["jsonl", "csv", "parquet", "warc", "tar"]
         return outputs.filter { formats.contains($0.sink.format) && !appending.contains($0.path) }
             .flatMap { files(of: $0.path) }
             .filter { FileIdentity($0, stream: -1)?.size ?? 0 > 0 }

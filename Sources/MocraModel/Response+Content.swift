@@ -31,13 +31,15 @@ extension Response {
     /// Converts a PDF or office document for `loadedContent`, once. Does nothing for other responses.
     package func convertDocument() async {
         guard facts.searched.withLock({ $0.converted == nil }) else { return }
-        if let file = download.savedFile {
+        let saved = download.savedFile.map { savedCopy ?? $0 }
+        let onDisk = saved?.sample == nil && saved?.unpublished == nil ? saved : nil
+        if let file = onDisk {
             let found = await DocumentFormat.of(fileAt: file.directory + "/" + file.path, size: file.size)
             facts.searched.withLock { $0.savedFormat = found }
         }
         guard let format = documentFormat else { return }
         let source: DocumentConverter.Source
-        if let file = download.savedFile {
+        if let file = onDisk {
             source = .file(path: file.directory + "/" + file.path)
         } else if isTruncated {
             source = .truncated
@@ -93,7 +95,7 @@ extension Response {
         return language
     }
 
-    /// The file to which the body was written after its download.
+    /// The file to which the body was written, or which got its place, after its download.
     package var savedCopy: SavedFile? { facts.searched.withLock { $0.savedCopy } }
 
     package func noteSavedCopy(_ file: SavedFile?) { facts.searched.withLock { $0.savedCopy = file } }

@@ -18,7 +18,7 @@ package protocol UploadingSink: Sink {
 }
 
 /// An uploading sink for responses, which only the node that fetched them has until their upload.
-package protocol ArchiveUploadingSink: UploadingSink, ArchiveSink {
+package protocol ArchiveUploadingSink: UploadingSink, ResponseSink {
     /// As `ArchiveReceipt.wait`. If the task is cancelled, the page is written even though the spool is full.
     func wait(for receipt: ArchiveReceipt) async -> SinkError?
 

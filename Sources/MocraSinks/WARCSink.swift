@@ -1,11 +1,14 @@
 import MocraFastPath
 import Synchronization
 
-/// A sink that takes responses instead of items.
+/// A sink that takes something of each page instead of items.
 package protocol ArchiveSink: Sink {
     /// A run begins. If `isDurable`, a page counts as written once the disk has it.
     func begin(isDurable: Bool, _ facts: [(name: String, value: String)])
+}
 
+/// A sink that takes responses.
+package protocol ResponseSink: ArchiveSink {
     /// Takes a page without waiting. The caller waits for the receipt before it gives the next one.
     func add(_ page: ArchivedPage) -> ArchiveReceipt
 }
@@ -20,7 +23,7 @@ package protocol ArchiveSink: Sink {
 ///
 /// A page is done only once its response is archived, so a crash can duplicate a page but never lose one.
 /// Items are ignored.
-public final class WARCSink: Sink, ArchiveSink, FileSink {
+public final class WARCSink: Sink, ResponseSink, FileSink {
     /// The path as given.
     public let path: String
 

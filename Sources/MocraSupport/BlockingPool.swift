@@ -8,7 +8,7 @@ package final class BlockingPool: Sendable {
     static let encoding: BlockingPool = BlockingPool(
         name: "mocra-encode", threadsMax: ResourcePlan.process.encoders)
 
-    typealias Job = @Sendable () -> Void
+    package typealias Job = @Sendable () -> Void
 
     private struct State {
         var jobs = FirstInFirstOut<Job>()
@@ -34,7 +34,7 @@ package final class BlockingPool: Sendable {
         return try result.get()
     }
 
-    func submit(_ job: @escaping Job) {
+    package func submit(_ job: @escaping Job) {
         let thread = state.withLock { state -> NamedThread? in
             state.jobs.append(job)
             if let idle = state.idle.popLast() { return idle }

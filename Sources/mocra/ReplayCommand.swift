@@ -75,12 +75,17 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
         guard !warc.isEmpty else {
             throw ExitError(ExitError.wrongUse, "no archive to read: name one with --warc FILE")
         }
-        var plan = CrawlPlan(moduleFile: module, outputs: output, select: select, fields: fields, rotate: rotate)
+        var plan = CrawlPlan(
+            moduleFile: module, outputs: output, select: select, fields: fields, rotate: rotate)
         contentOptions.apply(to: &plan)
         let outputs = try CrawlOutputs(plan, adding: try addedFields(plan))
         guard !outputs.hasArchive else {
             throw ExitError(
                 ExitError.wrongUse, "replay cannot write WARC: give a .jsonl or .csv file with -o")
+        }
+        guard plan.shardOutputs.isEmpty else {
+            throw ExitError(
+                ExitError.wrongUse, "replay cannot write tar shards: give a .jsonl or .csv file with -o")
         }
         let summary: ArchiveReplay.Summary
         let features = try plan.openFeatures(state: nil)
@@ -88,6 +93,7 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
             var replay = try replay(plan, features)
             replay.isConcurrent = plan.content?.dependsOnOrder != true
             replay.usage = try CrawlPlan.usage(in: module)
+            try plan.checkKeepsNoindex(under: replay.usage)
             replay.namesRecords = recordFields
             let sources = try sources()
             try outputs.checkInputsAreKept(sources.map { ("--warc", $0.path) })
@@ -178,6 +184,7 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
         guard let modules = try plan.declaredModules(), let first = modules.first else {
             var site = SiteModule(starts: [], sitemaps: sitemap, fields: try CrawlCommand.siteFields(select))
             site.features = features
+            site.keepsNoindex = plan.keepsNoindex == true
             return try ArchiveReplay(site)
         }
         guard modules.count == 1, select.isEmpty, !sitemap else {

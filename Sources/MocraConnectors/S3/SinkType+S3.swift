@@ -10,6 +10,8 @@ extension SinkType {
 }
 
 private struct S3SinkFactory: UploadingSinkFactory {
+    private static let tarRefusal: String = "only mocra crawl writes tar shards, and not a node"
+
     /// Nil after a configuration error.
     private var destination: S3Destination?
 
@@ -57,8 +59,12 @@ private struct S3SinkFactory: UploadingSinkFactory {
         if context.isResuming, let directory = context.directory {
             try SpoolDirectory.requireNoAbandonedParts(in: directory, targets: context.uploadTargets)
         }
+        guard destination.format != .tar || context.runID == nil else {
+            throw SinkError.refused(place: destination.target, reason: Self.tarRefusal)
+        }
         warnOfSimilarColumns(destination, context)
         let uploader = try PartUploader(destination, context)
+        if destination.format == .tar { return S3TarSink(uploader, context) }
         return destination.format == .warc ? S3ArchiveSink(uploader, context) : S3ItemSink(uploader, context)
     }
 
@@ -71,6 +77,7 @@ private struct S3SinkFactory: UploadingSinkFactory {
 
     func checkReadiness(_ check: ReadinessCheck) async -> String? {
         guard var location = destination?.location else { return nil }
+        if destination?.format == .tar { return "\(location.place): \(Self.tarRefusal)" }
         location.connection.timeoutMs = max(1, check.timeoutMs / 2)
         let common = String(location.key.prefix { $0 != "{" })
         var client: S3Client?

@@ -41,7 +41,9 @@ final class StepRules: Sendable {
         self.reach = reach
         self.saving = saving
         self.savesBeyondScope = savesBeyondScope
-        (self.readsSavedBodies, self.readsPDFs) = (readsSavedBodies, readsPDFs)
+        // A document in a shard has no file of its own to convert.
+        self.readsSavedBodies = readsSavedBodies || readsPDFs && saving?.fillsShards == true
+        self.readsPDFs = readsPDFs
         self.logsRefusals = logsRefusals
         self.describeGaps = describeGaps
         self.hooks = hooks

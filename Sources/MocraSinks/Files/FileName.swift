@@ -87,6 +87,15 @@ package struct FileName: Sendable {
 
     var last: String { stem + suffix }
 
+    /// The usual extension of its media type, or else of its own extension. Nil if neither is well known.
+    var knownExtension: String? {
+        let own = suffix.split(separator: ".").last?.lowercased() ?? ""
+        let type =
+            FileType.withMediaType(mediaType.map { String($0.prefix { $0 != ";" }) })
+            ?? FileType.all.first { $0.extensions.contains(own) }
+        return type?.extensions[0]
+    }
+
     /// The name to try after `attempt` names turned out to be taken.
     package func alternative(_ attempt: Int) -> String {
         attempt == 0 ? last : "\(stem)-\(source.prefix(8))\(attempt > 1 ? "-\(attempt)" : "")\(suffix)"

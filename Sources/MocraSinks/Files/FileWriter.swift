@@ -16,11 +16,19 @@ internal import Synchronization
 package final class FileWriter: @unchecked Sendable {
     private typealias Failure = FileDescriptor.Failure
 
-    /// Makes choosing a name and taking it one step.
+    /// A body up to this size stays in memory until it is published.
+    package static let heldBytesMax: Int = 512 << 10
+    /// Makes choosing a name and taking it one step, and likewise making a folder and noting that.
     private static let naming = Mutex(())
+    /// Its threads mostly wait, and a file system serves concurrent syncs with one commit of its journal.
+    private static let syncing: BlockingPool = BlockingPool(name: "mocra-sync", threadsMax: 32)
+    private static let directories: DirectorySyncs = DirectorySyncs(on: syncing)
 
+    let name: FileName
     private let directory: String
-    private let name: FileName
+    private let defersPublishing: Bool
+    private var held: [UInt8] = []
+    private var published: SavedFile?
     private let store: (any RemoteFileStore)?
     private let isOwnContent: (@Sendable ([UInt8]) -> Bool)?
     private var file: FileDescriptor?
@@ -29,8 +37,14 @@ package final class FileWriter: @unchecked Sendable {
     private var hasher = ContentHasher()
     private var size = 0
 
-    /// - Parameter isOwnContent: Whether a file with these first bytes was written for the same URL.
-    package init(in directory: String, name: FileName, isOwnContent: (@Sendable ([UInt8]) -> Bool)? = nil) {
+    /// - Parameters:
+    ///   - defersPublishing: Whether `finish` leaves a local file `unpublished`.
+    ///   - isOwnContent: Whether a file with these first bytes was written for the same URL.
+    package init(
+        in directory: String, name: FileName, defersPublishing: Bool = false,
+        isOwnContent: (@Sendable ([UInt8]) -> Bool)? = nil
+    ) {
+        self.defersPublishing = defersPublishing
         self.isOwnContent = isOwnContent
         (self.directory, self.name, store) = (directory, name, RemoteFiles.store(for: directory))
     }
@@ -48,11 +62,53 @@ package final class FileWriter: @unchecked Sendable {
         -> SavedFile
     {
         guard let store else {
-            return try await run { [self] () throws(Failure) in try publish(try write(bytes)) }
+            if file == nil, bytes.count <= Self.heldBytesMax {
+                held = bytes
+                hasher.update(bytes.span)
+                size = bytes.count
+            } else {
+                try await append(bytes)
+            }
+            let complete = SavedFile(
+                directory: directory, path: name.last, size: size, hash: hasher.finish(), isRenamed: false,
+                unpublished: self)
+            return defersPublishing ? complete : try await Self.publish(complete)
         }
         let file = try await run { [self] () throws(Failure) in try write(bytes) }
         return try await store.save(
             file, size: size, hash: hasher.finish(), as: name, in: directory, patience: patience)
+    }
+
+    /// Gives an `unpublished` file its name, durably. Returns any other as it is.
+    package static func publish(_ file: SavedFile) async throws(SinkError) -> SavedFile {
+        guard let writer = file.unpublished as? FileWriter else { return file }
+        if let published = writer.published { return published }
+        let hash = file.hash
+        do throws(Failure) {
+            let (placed, folders) = try await syncing.run { () throws(Failure) in try writer.place(hash) }
+            try await directories.sync(folders)
+            DirectoryWatch.noteFile(in: writer.directory)
+            writer.published = placed
+            return placed
+        } catch {
+            throw writer.sinkError(error)
+        }
+    }
+
+    /// Hands over the body of an `unpublished` file. Blocks.
+    func forEachPiece(_ take: ([UInt8]) throws(FileDescriptor.Failure) -> Void) throws(FileDescriptor.Failure)
+    {
+        guard let spool = file.take() else { return try take(exchange(&held, with: [])) }
+        defer { withExtendedLifetime(spool) {} }
+        // The descriptor is open only for writing.
+        let source = try FileDescriptor.raw(temporaryPath ?? "/proc/self/fd/\(spool.number)")
+        for offset in stride(from: 0, to: size, by: 1 << 20) {
+            let count = min(1 << 20, size - offset)
+            let piece = try source.read(from: offset, bytesMax: count)
+            guard piece.count == count else { throw Failure(EIO) }
+            try take(piece)
+        }
+        if let path = temporaryPath.take() { unsafe unlink(path) }
     }
 
     /// The file that `finish` would replace with these bytes, and whether it has them already.
@@ -68,11 +124,15 @@ package final class FileWriter: @unchecked Sendable {
         do throws(Failure) {
             return try await BlockingPool.disk.run(work)
         } catch {
-            let parts = store == nil ? [directory] + name.directories + [name.last] : [TemporaryFiles.parent]
-            let path = parts.joined(separator: "/")
-            let isFull = [ENOSPC, EDQUOT, EFBIG].contains(error.code)
-            throw isFull ? .diskFull(path: path) : .cannotWrite(path: path, reason: error.reason)
+            throw sinkError(error)
         }
+    }
+
+    private func sinkError(_ error: Failure) -> SinkError {
+        let parts = store == nil ? [directory] + name.directories + [name.last] : [TemporaryFiles.parent]
+        let path = parts.joined(separator: "/")
+        let isFull = [ENOSPC, EDQUOT, EFBIG].contains(error.code)
+        return isFull ? .diskFull(path: path) : .cannotWrite(path: path, reason: error.reason)
     }
 
     // MARK: On a disk thread
@@ -130,13 +190,16 @@ package final class FileWriter: @unchecked Sendable {
         return nil
     }
 
-    private func publish(_ file: FileDescriptor) throws(Failure) -> SavedFile {
+    /// Syncs the content and names it. Also returns the directories that lead to it, still unsynced.
+    private func place(_ hash: ContentHash) throws(Failure) -> (SavedFile, [String]) {
+        let file = if let spool = self.file.take() { spool } else { try create() }
+        try file.write(exchange(&held, with: []))
         unsafe mocra_file_set_source(file.number, name.source)
         try file.sync()
-        let hash = hasher.finish()
         try SavedFileLog.of(directory)?.add(name.source, hash)
         let parents = try makeParents()
-        let parent = ([directory] + parents).joined(separator: "/")
+        let folders = (0...parents.count).map { ([directory] + parents.prefix($0)).joined(separator: "/") }
+        let parent = folders[parents.count]
         for attempt in 0..<FileName.attemptsMax {
             let last = name.alternative(attempt)
             let path = "\(parent)/\(last)"
@@ -146,11 +209,10 @@ package final class FileWriter: @unchecked Sendable {
                 try place(file, at: path, wasOwn: wasOwn)
             }
             guard isPlaced || isUnmarkedCopy(path, hash: hash) else { continue }
-            try DurableFile.syncDirectory(parent)
-            DirectoryWatch.noteFile(in: directory)
-            return SavedFile(
+            let placed = SavedFile(
                 directory: directory, path: (parents + [last]).joined(separator: "/"), size: size, hash: hash,
                 isRenamed: attempt > 0 || parents != name.directories)
+            return (placed, folders)
         }
         throw Failure(EEXIST)
     }
@@ -217,7 +279,7 @@ package final class FileWriter: @unchecked Sendable {
         var (path, parents) = (directory, [String]())
         for wanted in name.directories {
             var (part, attempt) = (wanted, 1)
-            while try !Self.makeDirectory("\(path)/\(part)") {
+            while try !Self.makeDirectory(part, in: path) {
                 attempt += 1
                 part = "\(wanted)-\(attempt)"
             }
@@ -228,12 +290,16 @@ package final class FileWriter: @unchecked Sendable {
     }
 
     /// False if the path exists and is no directory.
-    private static func makeDirectory(_ path: String) throws(Failure) -> Bool {
-        if unsafe mkdir(path, 0o777) == 0 {
-            try DurableFile.syncDirectory(FilePaths.folder(of: path))
-            return true
+    private static func makeDirectory(_ name: String, in parent: String) throws(Failure) -> Bool {
+        let path = "\(parent)/\(name)"
+        if let found = status(of: path) { return found.st_mode & S_IFMT == S_IFDIR }
+        // Whoever finds the folder takes this lock to name a file in it, and so comes after the note.
+        let code = naming.withLock { _ -> Int32 in
+            guard unsafe mkdir(path, 0o777) == 0 else { return errno }
+            directories.noteChange(in: parent)
+            return 0
         }
-        guard errno == EEXIST else { throw Failure(errno) }
+        guard code == 0 || code == EEXIST else { throw Failure(code) }
         return status(of: path).map { $0.st_mode & S_IFMT == S_IFDIR } ?? false
     }
 

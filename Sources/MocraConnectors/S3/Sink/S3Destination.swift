@@ -3,7 +3,7 @@ internal import MocraConfiguration
 /// Where a sink's parts go, and their format, which the URL's file name selects.
 struct S3Destination: Sendable {
     enum Format: String {
-        case jsonl, csv, parquet, warc
+        case jsonl, csv, parquet, warc, tar
     }
 
     private static let placeholders = ["{run}", "{module}", "{time}", "{account}"]
@@ -24,11 +24,11 @@ struct S3Destination: Sendable {
         let name = plain.split(separator: "/", omittingEmptySubsequences: false).last ?? ""
         let ending = name.lastIndex(of: ".").map { name[$0...].dropFirst().lowercased() } ?? ""
         guard let format = ["json", "ndjson"].contains(ending) ? .jsonl : Format(rawValue: ending),
-            compression == .none || format != .parquet && (format != .warc || compression == .gzip)
+            compression == .none || [.jsonl, .csv].contains(format) || format == .warc && compression == .gzip
         else {
             throw AWSError(
-                "the key must end in .jsonl or .csv, optionally with .gz or .zst, or in .parquet, .warc or"
-                    + " .warc.gz")
+                "the key must end in .jsonl or .csv, optionally with .gz or .zst, or in .parquet, .tar,"
+                    + " .warc or .warc.gz")
         }
         self.format = format
         template = String(plain.dropLast(ending.count + 1))

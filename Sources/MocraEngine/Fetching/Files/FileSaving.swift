@@ -15,6 +15,8 @@ package struct FileSaving: Sendable {
     package var assetTypes: FileTypes?
     /// Whether every response is saved, pages included.
     var savesAll = false
+    /// Whether files go to the run's tar shards. `directory` then only holds large ones while they download.
+    package var fillsShards: Bool = false
 
     package init(directory: String) { self.directory = directory }
 
@@ -34,7 +36,7 @@ package struct FileSaving: Sendable {
         // Some servers declare a .gz file's own compression as its encoding, which the client has removed.
         let isDecoded =
             header("content-encoding")?.contains("gzip") == true && !head.starts(with: [0x1F, 0x8B])
-        return FileWriter(in: directory, name: isDecoded ? name.decompressed : name)
+        return FileWriter(in: directory, name: isDecoded ? name.decompressed : name, defersPublishing: true)
     }
 
     /// Whether a file that a feed or sitemap names is worth fetching. Its response decides in the end.
@@ -54,8 +56,20 @@ package struct FileSaving: Sendable {
     func file(of response: borrowing Response, patience: UploadPatience? = nil) async throws(OutputFailure)
         -> SavedFile?
     {
-        if let file = response.download.savedFile { return file }
         if let file = response.savedCopy { return file }
+        guard !fillsShards, let file = try await body(of: response, patience: patience) else { return nil }
+        do {
+            return try await FileWriter.publish(file)
+        } catch {
+            throw .file(error)
+        }
+    }
+
+    /// As `file`, but a local one is still `unpublished`.
+    func body(of response: borrowing Response, patience: UploadPatience? = nil) async throws(OutputFailure)
+        -> SavedFile?
+    {
+        if let file = response.download.savedFile { return file }
         guard !response.isTruncated else { return nil }
         let head = response.withBody { body in
             unsafe body.withUnsafeBytes { unsafe Array($0.prefix(Self.headBytes)) }

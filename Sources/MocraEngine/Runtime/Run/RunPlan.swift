@@ -22,6 +22,8 @@ final class RunPlan: Sendable {
     let sinks: [any Sink]
     /// The members of `sinks` that take items. The others take raw responses.
     let itemSinks: [any Sink]
+    /// Whether a sink takes raw responses, so that every body and robots.txt must be fetched whole.
+    let recordsResponses: Bool
     let routing: SinkRouting
     let fetchRouter: FetchRouter
     /// The modules' `context.cache`. A local one persists if the run does.
@@ -65,13 +67,11 @@ final class RunPlan: Sendable {
             throw .listRefused("URL patterns: \(error)")
         }
         itemSinks = parts.sinks.filter { !($0 is any ArchiveSink) }
+        recordsResponses = parts.sinks.contains { $0 is any ResponseSink }
         fetchRouter = FetchRouter(
             modules, downloaders: parts.downloaders, proxies: parts.proxies,
             timeoutMs: configuration.download.fetch.timeoutMs)
     }
-
-    /// Whether a sink takes raw responses, so that every body and robots.txt must be fetched whole.
-    var recordsResponses: Bool { itemSinks.count < sinks.count }
 
     /// The only host that the modules' scopes name. Further lanes would have nothing to do for such a run.
     var soleHost: Substring? {

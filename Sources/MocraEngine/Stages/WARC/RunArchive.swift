@@ -6,7 +6,7 @@ import Synchronization
 /// A page commits only after its record is written. A crash can therefore duplicate a record, but cannot lose
 /// one for a completed page.
 final class RunArchive: Feature, ResponseStage, SideResponseStage {
-    private let sinks: [any ArchiveSink]
+    private let sinks: [any ResponseSink]
     /// Each of `sinks`, if it uploads.
     private let uploadingSinks: [(any ArchiveUploadingSink)?]
     private let modules: [CompiledModule]
@@ -29,7 +29,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         uploads = ArchiveUploads(context, output)
         (hold, isDurable) = (context.outputs.hold, context.store != nil)
         let configuration = context.plan.configuration
-        (sinks, modules) = (context.plan.sinks.compactMap { $0 as? any ArchiveSink }, context.modules)
+        (sinks, modules) = (context.plan.sinks.compactMap { $0 as? any ResponseSink }, context.modules)
         uploadingSinks = sinks.map { $0 as? any ArchiveUploadingSink }
         userAgent = configuration.download.effectiveUserAgent
         acceptEncoding = configuration.download.fetch.acceptEncoding

@@ -1,0 +1,70 @@
+import MocraFastPath
+
+/// Gives a downloaded file its place on disk, in a directory or in a tar shard, before its step runs.
+///
+/// The fetch has ended by then, so the wait for the disk neither holds a host's slot nor counts as its time.
+final class FilePublishing: Feature, ResponseStage {
+    private let usage: UsageGate?
+    private let shards: (any SampleSink)?
+
+    init?(_ context: FeatureContext, _ usage: UsageGate?) {
+        guard context.hasStep(where: { $0.saving != nil }) else { return nil }
+        self.usage = usage
+        shards = context.plan.sinks.compactMap { $0 as? any SampleSink }.first
+        shards?.begin(isDurable: context.store != nil, [])
+    }
+
+    func addStages(to pipeline: Pipeline) { pipeline.document.append(self) }
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        guard let saving = attempt.saver?.saving else { return .next }
+        if response.download.savedFile?.unpublished != nil { return .wait }
+        // A body from the cache was not streamed, and only this stage can reach the shards.
+        return saving.fillsShards && usage?.isReserved(attempt) != true ? .wait : .next
+    }
+
+    func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
+        guard let saving = attempt.saver?.saving else { return nil }
+        let file: SavedFile?
+        do throws(OutputFailure) {
+            file = try await saving.body(of: response)
+        } catch {
+            return error.verdict
+        }
+        guard let file else { return nil }
+        let sample = saving.fillsShards ? Self.sample(file, of: response) : nil
+        let bytes = min(file.size, FileWriter.heldBytesMax)
+        attempt.services.beginSinkWait(bytes: bytes)
+        defer { attempt.services.endSinkWait(bytes: bytes) }
+        do throws(SinkError) {
+            if let sample, let shards {
+                response.noteSavedCopy(try await shards.add(sample))
+            } else {
+                response.noteSavedCopy(try await FileWriter.publish(file))
+            }
+            return nil
+        } catch {
+            return OutputFailure.file(error).verdict
+        }
+    }
+
+    /// A list may have one URL in several rows, so there the row gives the key.
+    private static func sample(_ file: SavedFile, of response: borrowing Response) -> TarSample? {
+        let url = response.url.href
+        let type = response.header("content-type")
+        let input = ListInput(response.request)
+        let identity = input.map { "\($0.line) \($0.textJSON) \($0.columnsJSON)" } ?? url
+        return TarSample(file, identity: identity) { writer in
+            writer.field("url", url)
+            writer.field("content_type", type)
+            guard let input else { return }
+            writer.field("input_line", input.line)
+            for (name, json) in [("input", input.textJSON), ("input_columns", input.columnsJSON)]
+            where !json.isEmpty {
+                let bytes = Array(json.utf8)
+                writer.key(name)
+                writer.raw(bytes.span)
+            }
+        }
+    }
+}
