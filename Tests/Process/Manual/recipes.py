@@ -1,13 +1,18 @@
 """Runs the recipes of docs/guides/recipes.md on loopback."""
 
 import csv
+import gzip
 import json
 import os
 import re
 import shlex
+import shutil
+import subprocess
+import tarfile
 
 import pyarrow.parquet as pq
 from Browser.scripted import SHELL, browser
+from Content.archives import capture
 from Content.sites import (
     FAST,
     Lab,
@@ -147,5 +152,69 @@ def test_nightly_snapshot(lab: Lab) -> None:
     assert [url for url in first if first[url] != later[url]] == [site.url + "/news"]
 
 
+def shell(lab: Lab, title: str, site: Site, code: int = 0) -> None:
+    """Runs a recipe's commands in a shell whose `mocra crawl` may reach loopback."""
+    program = lab.directory / "bin/mocra"
+    program.parent.mkdir(exist_ok=True)
+    program.write_text(
+        f'#!/bin/sh\n[ "$1" = crawl ] && set -- "$@" {" ".join(FAST)}\nexec {lab.binary} "$@"\n'
+    )
+    program.chmod(0o755)
+    variables = os.environ | {"PATH": f"{program.parent}:{os.environ['PATH']}", "no_proxy": "*"}
+    script = ["bash", "-eo", "pipefail", "-c", block(title, "sh", site)]
+    done = subprocess.run(script, cwd=lab.directory, env=variables, capture_output=True, text=True)
+    assert done.returncode == code, done.stderr
+
+
+def test_listed_files(lab: Lab) -> None:
+    site = Site(lab, {"/cat": Reply(b"\xff\xd8\xffcat", "image/jpeg")})
+    (lab.directory / "images.csv").write_text(f"url,caption\n{site.url}/cat,A cat\n{site.url}/dog,A dog\n")
+    shell(lab, "Download millions of listed files", site)
+    cat, dog = sorted(read_items(lab.directory / "rows-00001.jsonl"), key=lambda row: row["input_line"])
+    assert dog["status"] == 404 and "key" not in dog
+    with tarfile.open(lab.directory / cat["shard"]) as shard:
+        assert shard.getnames() == [cat["key"] + ".jpg", cat["key"] + ".json"]
+        assert json.load(shard.extractfile(cat["key"] + ".json"))["input_columns"] == {"caption": "A cat"}
+
+
+def test_text_from_archives(lab: Lab) -> None:
+    title, first, second = "Extract text from many archives", capture("/a", "a"), capture("/b", "b")
+    # This download fails between two records.
+    site = Site(lab, {"/1": Reply(first), "/2": Reply(second, length=2 * len(second))})
+    (lab.directory / "archives.txt").write_text(f"{site.url}/1\n{site.url}/2\n")
+    (lab.directory / "extract.sh").write_text(block(title, "bash", site))
+
+    def titles() -> list[str]:
+        texts = [gzip.decompress(path.read_bytes()) for path in lab.directory.glob("text/*.jsonl.gz")]
+        return sorted(json.loads(line)["title"] for text in texts for line in text.splitlines())
+
+    shell(lab, title, site, code=123)
+    assert titles() == ["a"]
+    site.pages["/2"] = Reply(second + capture("/c", "c"))
+    shell(lab, title, site)
+    assert titles() == ["a", "b", "c"] and sorted(site.paths) == ["/1", "/2", "/2"]
+
+
+def test_audit(lab: Lab) -> None:
+    site = Site(lab, {"/": links("/draft"), "/draft": article("bees", "<meta name=robots content=noindex>")})
+    shell(lab, "Audit a site", site)
+    _, draft = read_items(lab.directory / "audit.jsonl")
+    assert (draft["robots"], draft["address"], draft["expires"]) == ("noindex", "127.0.0.1", None)
+    assert draft["headers"]["content-type"].startswith("text/html")
+
+
+def test_news_monitor(lab: Lab) -> None:
+    if not shutil.which("jq"):
+        raise Skip("jq is not installed: run scripts/bootstrap --test")
+    site = Site(lab, {f"/{topic}": article(topic) for topic in ("ants", "bees", "wasps")})
+    (lab.directory / "feeds.txt").write_text(site.url + "/feed\n")
+    for topics in ("ants", "bees"), ("bees", "wasps"), ("bees", "wasps"):
+        entries = "".join(f"<item><link>{site.url}/{topic}</link></item>" for topic in topics)
+        site.pages["/feed"] = Reply(f"<rss><channel>{entries}</channel></rss>", "application/rss+xml")
+        shell(lab, "Collect new articles from feeds", site)
+    titles = sorted(item["title"] for item in read_items(lab.directory / "news.jsonl"))
+    assert titles == ["ants", "bees", "wasps"] and site.paths.count("/bees") == 1
+
+
 def test_each_recipe_has_a_test() -> None:
-    assert len(RECIPES) == 7
+    assert len(RECIPES) == 11
