@@ -167,6 +167,7 @@ enum ArrowChecks {
                 "Sources/CMocraIO/tls/tls.c", "Sources/CMocraIO/tls/tls_context.c",
                 "Sources/CMocraIO/tls/tls_chains.c", "Sources/CMocraIO/tls/tls_files.c",
                 "Sources/CMocraIO/tls/tls_library.c", "Sources/CMocraIO/tls/tls_roots.c",
+                "Sources/CMocraIO/tls/tls_certificate.c",
                 "Sources/CMocraIO/tls/tls_private.h", "Sources/System/COpenSSL/shim.h",
                 "Sources/CMocraClients/client_tls.c", "Sources/CMocraClients/client_tls.h",
                 "Sources/CMocraCipher/cipher.c", "Sources/CMocraStoreCipher/key_stream.cpp",
