@@ -83,6 +83,7 @@ package struct CrawlPlan: Codable, Equatable {
     var warcBodies: String?
     var detectsLanguage: Bool?
     var writesLinks: Bool?
+    package var keepsNoindex: Bool?
     var blockLists: [String]?
     var includeLists: [String]?
     var excludeLists: [String]?

@@ -116,7 +116,8 @@ struct FilePlan: Codable, Equatable {
                 fetchesAssets && types.allSatisfy { ["audio", "video"].contains($0.lowercased()) }
             if patterns.isEmpty, types.isEmpty || addsAssets { return nil }
             throw ExitError(
-                ExitError.wrongUse, "\(types.isEmpty ? "--save-match" : "--save-type") requires --save DIR")
+                ExitError.wrongUse,
+                "\(types.isEmpty ? "--save-match" : "--save-type") requires --save DIR or -o FILE.tar")
         }
         if let wrong = types.first(where: { FileTypes([$0]) == nil }) {
             throw ExitError(

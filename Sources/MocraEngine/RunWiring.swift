@@ -91,6 +91,7 @@ struct RunWiring: Sendable {
             UsageOutput(usage),
             SitemapOrder(context),
             SavedFileStage(context, usage),
+            FilePublishing(context, usage),
             FileStage(context, usage),
             LostDirectories(context, options),
             OutputHoldStage(context),

@@ -142,6 +142,10 @@ package struct CrawlJobCompiler: JobCompiler {
         if let refusal = JobPolicy.apply(job.plan, to: place.configuration).refusals.first {
             throw JobRefusal(refusal)
         }
+        // Older nodes would ignore it.
+        if job.plan.keepsNoindex == true, place.commandVersion < 8 {
+            throw upgrade(to: 8, for: "--keep-noindex")
+        }
         try checkChanges(to: configuration(of: job.plan, in: place), in: place)
     }
 
@@ -157,10 +161,12 @@ package struct CrawlJobCompiler: JobCompiler {
         for key in own.changedKeys(from: place.configuration)
         where key.rules.commandVersion > place.commandVersion {
             let name = JobOption.all.first { $0.changedKey == key.name }?.flag ?? key.name
-            throw JobRefusal(
-                "\(name) needs command version \(key.rules.commandVersion) in the cluster: finish upgrading its"
-                    + " nodes")
+            throw upgrade(to: key.rules.commandVersion, for: name)
         }
+    }
+
+    private static func upgrade(to version: Int, for name: String) -> JobRefusal {
+        JobRefusal("\(name) needs command version \(version) in the cluster: finish upgrading its nodes")
     }
 
     /// Checks a new job, and copies its lists.

@@ -89,6 +89,7 @@ extension JobOption {
     private static let content: [JobOption] = [
         JobOption("content", .text(\.plan.content.part.format), needs: items),
         JobOption("links", .flag(\.plan.writesLinks.isOn), needs: items),
+        JobOption("keep-noindex", .flag(\.plan.keepsNoindex.isOn), needs: items),
         JobOption("whole-page", .flag(\.plan.content.part.isWholePage)),
         JobOption("precise", .flag(\.plan.content.part.isPrecise.isOn)),
         JobOption(
@@ -107,7 +108,7 @@ extension JobOption {
         JobOption("save-match", .texts(\.plan.files.part.patterns)),
         JobOption(
             "save-max-size", .text(\.plan.saveMaxSize), key: "download_config.max_file_size",
-            needs: Need(text: "--save") { plan, _ in plan.files?.directory != nil || plan.module != nil }),
+            needs: Need(text: "--save") { plan, _ in plan.savesFiles || plan.module != nil }),
         JobOption("assets", .flag(\.plan.files.part.fetchesAssets), notWith: ["list"]),
         JobOption(
             "check-links", .flag(\.plan.files.part.checksLinks),

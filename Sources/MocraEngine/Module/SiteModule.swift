@@ -16,6 +16,8 @@ public struct SiteModule: Module {
     public let cookies: [Cookie]
     private let followsCookies: Bool
     package var features: SiteFeatures?
+    /// Whether pages that are marked `noindex` get their items.
+    package var keepsNoindex: Bool = false
     /// The seeds in `starts` that may fall back to HTTP.
     package var bareDomains: BareDomains = BareDomains()
     /// The ranks of its seeds, for a run that does not store them.
@@ -69,13 +71,15 @@ public struct SiteModule: Module {
         options.listsPages = true
         (options.changes, options.definition) = (changes?.tracking, changes?.definition ?? "")
         options.selectedFields = fields.map(\.name)
+        options.keepsNoindex = keepsNoindex
         return options
     }
     public var workflow: Workflow {
         let page = SitePage(
             starts: starts, usesSitemaps: usesSitemaps, fields: fields, features: features,
             relations: relations, bareDomains: bareDomains, expandsSeeds: expandsSeeds,
-            readsLinkedFeeds: fields.isEmpty && changes == nil && features?.links == nil && !scope.isOpen)
+            readsLinkedFeeds: fields.isEmpty && changes == nil && features?.links == nil && !scope.isOpen,
+            keepsNoindex: keepsNoindex)
         return features?.workflow(around: page)
             ?? Workflow {
                 page
@@ -120,6 +124,7 @@ struct SitePage: Node, SitemapReadingNode {
     /// Whether the entries of a seed that is a sitemap or a feed count as its links.
     var expandsSeeds: Bool = false
     var readsLinkedFeeds: Bool = false
+    var keepsNoindex: Bool = false
 
     func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] {
         try await features?.links?.recordSeeds(starts)
@@ -134,7 +139,7 @@ struct SitePage: Node, SitemapReadingNode {
             guard context.isInScope else { return Self.checkedOnly(response) }
         }
         if usesSitemaps, let listed = readSitemap(response, &output) { return listed }
-        let isIndexable = !response.robots.forbidsIndexing(at: response.fetchedAt)
+        let isIndexable = keepsNoindex || !response.robots.forbidsIndexing(at: response.fetchedAt)
         let added = try await features?.fields(of: response, isIndexable: isIndexable, &output)
         addItem(of: response, context, isIndexable: isIndexable, added, to: &output)
         // Assets come first, so that one which is also a link is not refused for its host or depth.

@@ -43,6 +43,7 @@ class Site:
             "/a.bin": Reply(b"\0" * 3000, "application/octet-stream"),
             "/b.png": Reply(b"\x89PNG", "image/png"),
             "/missing": Reply("gone", status=404),
+            "/hidden": Reply("hidden", headers={"X-Robots-Tag": "noindex"}),
         }
         if request.url != self.url + "/":
             links = '<a href="/deep">deep</a>' * (request.path == "/one")
@@ -75,6 +76,7 @@ def samples(lab, site):
         "whole-page": ["--whole-page", "--content", "text"],
         "precise": ["--precise", "--content", "text"],
         "drop-duplicates": ["--drop-duplicates", "--content", "text", "--from", seeds, "--exclude", "copy1"],
+        "keep-noindex": ["--keep-noindex", site.url + "/hidden"],
         "save": save,
         "save-type": [*save, "--save-type", "image"],
         "save-match": [*save, "--save-match", "bin$"],

@@ -113,6 +113,7 @@ final class BodySaver: Sendable {
         if let requested { loop.post { if !progress.isOver.load(ordering: .relaxed) { requested() } } }
         var answer = OwnedAnswer(status: stream.status, headers: stream.headers)
         answer.timing = DownloadTiming(stream.timing)
+        answer.connection = stream.connection
         let typeField = ContentType.field(in: answer.headers)
         let type = typeField.flatMap(ContentType.parse)
         let length = stream.header("content-length").flatMap { Int($0) }.map { max(0, $0) }

@@ -48,6 +48,17 @@ struct StageServices: Sendable {
         }
     }
 
+    /// A page waits for an output, until `endSinkWait`. Too many of them hold the lane back.
+    func beginSinkWait(bytes: Int) { lane.use { $0.load.admission.process.beginSinkWait(bytes: bytes) } }
+
+    func endSinkWait(bytes: Int) {
+        lane.use { parts in
+            parts.load.admission.process.endSinkWait(
+                bytes: bytes, &parts.queue.frontier.workingSet, at: .now())
+            parts.control.pump()
+        }
+    }
+
     // MARK: Module code
 
     /// Runs a module's code under its deadline. Nil if it missed that: the page has then been settled with
