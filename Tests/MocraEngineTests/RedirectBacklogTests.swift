@@ -36,7 +36,7 @@ import Testing
 
     @Test mutating func `a source waits through a long download, until a target starts`() throws {
         let isHeldAtFirst = isHeld(afterSeconds: 600)
-        backlog.started(try WebURL("http://store.test/1?s"), isInOrder: true)
+        backlog.started(try WebURL("http://store.test/1?s"), isInOrder: true, at: frontier.now)
         let isHeldLater = isHeld(afterSeconds: 1)
         #expect(isHeldAtFirst)
         #expect(!isHeldLater)
@@ -53,6 +53,17 @@ import Testing
         }
         let isHeld = isHeld(afterSeconds: 1)
         #expect(!isHeld)
+    }
+
+    @Test mutating func `a source waits for a fast host only once that has slowed down`() throws {
+        for page in 0..<20 {
+            let url = try WebURL("http://store.test/quick?\(page)")
+            backlog.add(url, of: 0, from: "other.test", at: frontier.now)
+            backlog.started(url, isInOrder: false, at: frontier.now)
+        }
+        #expect(backlog.holdEnd(of: "source.test", redirectingTo: "store.test", at: frontier.now) == nil)
+        let isHeld = isHeld(afterSeconds: 2)
+        #expect(isHeld)
     }
 
     @Test mutating func `a source does not wait for a lane that confirms nothing`() throws {

@@ -30,6 +30,22 @@ final class RedirectBacklog: Sendable {
         var servesUntil: LoopInstant = LoopInstant(nanoseconds: 0)
         /// Whether a new backlog needs the lane's confirmation before it holds anybody back.
         var isDoubted: Bool = false
+        /// The targets that have started since `secondBegan`, and in the second before.
+        var starts: (current: Int, previous: Int) = (0, 0)
+        var secondBegan: LoopInstant = LoopInstant(nanoseconds: 0)
+
+        func startsPerSecond(at now: LoopInstant) -> Int {
+            secondBegan.milliseconds(to: now) < 2_000 ? max(starts.current, starts.previous) : 0
+        }
+
+        mutating func countStart(at now: LoopInstant) {
+            let elapsedMs = secondBegan.milliseconds(to: now)
+            if elapsedMs >= 1_000 {
+                starts = (0, elapsedMs < 2_000 ? starts.current : 0)
+                secondBegan = now
+            }
+            starts.current += 1
+        }
     }
 
     /// A lane confirms its hosts once a second.
@@ -68,19 +84,23 @@ final class RedirectBacklog: Sendable {
     /// A target's fetch begins.
     ///
     /// - Parameter isInOrder: Whether it has overtaken no other, so that the earlier ones will never come.
-    func started(_ url: WebURL, isInOrder: Bool) {
+    func started(_ url: WebURL, isInOrder: Bool, at now: LoopInstant) {
         let (name, key) = (String(url.host), url.fingerprint)
         targets.withLock { targets in
             guard let index = targets[name]?.waiting.firstIndex(where: { $0.url == key }) else { return }
             targets[name]?.waiting.removeSubrange((isInOrder ? 0 : index)...index)
             targets[name]?.isDoubted = false
+            targets[name]?.countStart(at: now)
         }
     }
 
     /// When a source should ask again. Nil if it may continue.
     func holdEnd(of source: String, redirectingTo name: String, at now: LoopInstant) -> LoopInstant? {
         targets.withLock { targets in
-            guard let target = targets[name], target.waiting.count >= backlogMin, now < target.servesUntil,
+            // What a fast host serves within half a second is no backlog.
+            guard let target = targets[name], now < target.servesUntil,
+                target.waiting.count
+                    >= max(backlogMin, min(target.startsPerSecond(at: now) / 2, Self.waitingMax)),
                 target.waiting.contains(where: { $0.source == source })
             else { return nil }
             // The slower the target's host is, the less often the source needs to look.

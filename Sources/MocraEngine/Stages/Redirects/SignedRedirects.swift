@@ -90,7 +90,7 @@ private final class RenewalStage: FetchStage, ResponseStage {
         guard !attempt.page.redirectChain.isEmpty, let source = RedirectSource(of: attempt.page) else {
             return .next
         }
-        context.politeness.redirects.started(attempt.url, isInOrder: source.renewals == 0)
+        context.politeness.redirects.started(attempt.url, isInOrder: source.renewals == 0, at: .now())
         // The higher level was only for the queue.
         attempt.page.request.work?.level = source.level
         return .next
