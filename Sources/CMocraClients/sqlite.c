@@ -13,7 +13,7 @@
 // clang-format on
 
 #define BUSY_PAUSE_US 5000
-#define POSITIONS_TABLE \
+#define POSITIONS_TABLE                                                                     \
     "CREATE TABLE IF NOT EXISTS _mocra_positions (run TEXT NOT NULL, target TEXT NOT NULL," \
     " items INTEGER NOT NULL, PRIMARY KEY (run, target)) WITHOUT ROWID;"
 

@@ -349,7 +349,7 @@ extension EngineConfiguration {
             "How long to wait for our own resolver, network or proxy. A command then stops resumably, and a"
                 + " cluster moves the node's work. 0 means no limit."),
         ConfigurationKey(
-            "crawler.patience", .run(job: .atMost, api: false, version: 8, widens: .never),
+            "crawler.patience", .run(job: .atMost, api: true, version: 8, widens: .never),
             .optionalNumber(\.crawler.patienceMs, 0...(30 * 86_400_000), .seconds),
             "How long to wait for failing hosts once the others are done. By default, a host gets between a"
                 + " minute and an hour."),

@@ -69,7 +69,7 @@ import Testing
             unset.sorted() == [
                 "body", "downloader", "headers", "idempotencyKey", "maxRetries", "node", "notBefore",
                 "render",
-                "responseCache", "restart", "session", "timeoutMs",
+                "responseCache", "restart", "session", "source", "timeoutMs",
             ])
     }
 

@@ -39,6 +39,7 @@ struct RunRecordJSONTests {
         record.isStopped = true
         record.usedMs = 7
         record.figures.bottleneck = "cpu"
+        record.figures.rules = [.uncounted]
         record.figures.activity = RunActivity(NodePulse.Run(modules: "m", account: "", sinkNames: []))
         return record
     }

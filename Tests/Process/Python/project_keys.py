@@ -17,9 +17,11 @@ APPLIED = """allow_offsite cookiejar dont_redirect dont_retry download_timeout h
 # Scrapy's parts set these for each other, or for a callback.
 OF_SCRAPY = """cache_timestamp cached_response delayed download_latency is_start_request redirect_reasons
     redirect_times redirect_ttl redirect_urls retry_times""".split()
-REPLACED = """core/**/*.py downloadermiddlewares/*.py extensions/throttle.py extensions/httpcache.py pqueues.py
-    utils/_download_handlers.py utils/request.py""".split()
-KEY = re.compile(r'meta(?:\.get\(|\.pop\(|\.setdefault\(|\[)\s*"([a-z]\w+)"|"([a-z]\w+)" (?:not )?in \w+\.meta')
+REPLACED = """core/**/*.py downloadermiddlewares/*.py extensions/throttle.py extensions/httpcache.py
+    pqueues.py utils/_download_handlers.py utils/request.py""".split()
+KEY = re.compile(
+    r'meta(?:\.get\(|\.pop\(|\.setdefault\(|\[)\s*"([a-z]\w+)"|"([a-z]\w+)" (?:not )?in \w+\.meta'
+)
 
 
 def test_each_meta_key_of_the_installed_scrapy_is_applied_or_reported(lab):
@@ -33,7 +35,7 @@ def test_each_meta_key_of_the_installed_scrapy_is_applied_or_reported(lab):
     write(
         lab,
         site(lab, lambda _: Reply("ok")).base_url,
-        "---\ndef parse(self, response):\n    yield Request(SITE + '/1', self.item, meta=json.loads(self.keys))",
+        "---\ndef parse(self, _):\n    yield Request(SITE + '/1', self.item, meta=json.loads(self.keys))",
     )
     # A summary names a limited number of subjects for each warning.
     for part in (sorted(keys)[start::2] for start in (0, 1)):

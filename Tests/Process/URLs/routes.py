@@ -85,7 +85,11 @@ def test_the_wanted_url_is_fetched_or_a_warning_says_why_not(lab, goal):
 
 def test_a_linked_feed_gives_ordinary_links_and_its_unusable_entries_are_counted(lab):
     site = Site(lab, {"/": links("/feed"), "/post": links()})
-    entries = ["<link>/post</link><enclosure url='/a.mp3'/>", "<guid>4de55c72</guid>", "<link>ftp://a/</link>"]
+    entries = [
+        "<link>/post</link><enclosure url='/a.mp3'/>",
+        "<guid>4de55c72</guid>",
+        "<link>ftp://a/</link>",
+    ]
     site.pages["/feed"] = Reply("<rss>" + "".join(f"<item>{one}</item>" for one in entries), "text/xml")
     items, summary = crawl(lab, site, "--save", "files")
     assert items.keys() == {"/", "/feed", "/post"} and items["/post"]["depth"] == 2
@@ -149,7 +153,9 @@ def test_an_asset_has_the_referrer_of_its_policy(lab, header, markup, flags, own
 def test_a_host_of_one_hop_gets_back_only_the_cookies_of_its_chain(lab):
     other = Site(lab, {"/page": links(), "/later": links()}, "127.0.0.2")
     other.pages["/gate"] = Reply(status=302, headers={"Location": "/page", "Set-Cookie": "pass=1"})
-    site = Site(lab, {"/": links(other.url + "/gate", "/a"), "/a": links("/b"), "/b": links(other.url + "/later")})
+    site = Site(
+        lab, {"/": links(other.url + "/gate", "/a"), "/a": links("/b"), "/b": links(other.url + "/later")}
+    )
     (lab.directory / "cookies.txt").write_text("127.0.0.2\tFALSE\t/\tFALSE\t0\tname\tSECRET\n")
     crawl(lab, site, "--one-hop", "--cookie-file", "cookies.txt")
     assert dict(other.requests) | {"/robots.txt": None} == {
@@ -163,7 +169,9 @@ def test_a_host_of_one_hop_gets_back_only_the_cookies_of_its_chain(lab):
 def test_an_empty_location_is_no_redirect_and_file_names_are_decoded(lab):
     names = {"/latin": "Prüfbericht.pdf", "/encoded": "J%C3%A4nner%202026.pdf", "/percent": "100%.pdf"}
     pages = {
-        path: Reply(b"%PDF-1.4", "application/pdf", headers={"Content-Disposition": f'inline; filename="{name}"'})
+        path: Reply(
+            b"%PDF-1.4", "application/pdf", headers={"Content-Disposition": f'inline; filename="{name}"'}
+        )
         for path, name in names.items()
     }
     site = Site(lab, pages | {"/": links(*names, "/empty"), "/empty": redirect("")})

@@ -93,5 +93,8 @@ def test_verify_reports_each_harm_that_a_resume_would_refuse_or_misread(lab, har
             [lab.binary, "crawl", "--resume", state, "--max-pages", "100"], capture_output=True, text=True
         )
         fetched = [path for path in site.paths if path != "/robots.txt"]
-        assert (done.returncode, len(fetched), rows.read_text().count("\n")) == (0, 10, 30), (name, done.stderr)
+        assert (done.returncode, len(fetched), rows.read_text().count("\n")) == (0, 10, 30), (
+            name,
+            done.stderr,
+        )
     assert any(name.suffix == ".log" for name in intact)

@@ -55,7 +55,8 @@ def test_a_rule_that_defeats_the_job_warns_and_its_remedy_works(lab, flags, code
 
 
 @pytest.mark.parametrize(
-    "flags", ["", "--exclude /nowhere/", "--include /docs/ --include /nowhere/", "--depth 1", "--drop-param *"]
+    "flags",
+    ["", "--exclude /nowhere/", "--include /docs/ --include /nowhere/", "--depth 1", "--drop-param *"],
 )
 def test_ordinary_rules_pass_the_strict_check(lab, flags):
     _, summary = crawl(lab, manual(lab), *flags.split(), "--strict")
@@ -67,9 +68,13 @@ def test_links_that_leave_the_scope_pass_the_strict_check(lab):
 
 
 def test_a_stopped_crawl_is_not_judged(lab):
-    _, summary = crawl(lab, manual(lab), "--save", "out", "--save-type", "pdf", "--max-pages", "1", *STATE, code=4)
+    _, summary = crawl(
+        lab, manual(lab), "--save", "out", "--save-type", "pdf", "--max-pages", "1", *STATE, code=4
+    )
     assert not summary["warnings"]
-    summary = json.loads(run(lab, "crawl", "--resume", "state", "--max-pages", "100", "--json", "--strict").stdout)
+    summary = json.loads(
+        run(lab, "crawl", "--resume", "state", "--max-pages", "100", "--json", "--strict").stdout
+    )
     assert counts(summary)["save_type", "pdf"] == (2, 0)
 
 

@@ -266,6 +266,8 @@ enum MovedRecord: Sendable {
         if request.responseCache != nil { request.responseCache = nil }
         request.work?.traits.subtract(moduleTraits)
         request.work?.restart = []
+        // It holds another request, which would evade these checks.
+        request.work?.source = []
         request.work?.level = 0
         // Steps count on from these numbers.
         for case let number? in request.meta.values.map({ Int($0) }) { _ = try small(number) }

@@ -5,12 +5,14 @@ import MocraFastPath
 /// A page's links are one deeper than the page, so it must not be fetched with the depth of a longer path
 /// while a shorter one waits for its batch.
 struct WaitingDepths: Sendable {
-    /// The memory for one link.
-    static let linkBytes: Int = 48
+    /// The memory for one link, here and in the batch before.
+    static let linkBytes: Int = 96
 
     /// The rows for the next batch, and those of the batch that is being admitted.
     private var next: [URLFingerprint: WaitingLinks] = [:]
     private var admitting: [URLFingerprint: WaitingLinks] = [:]
+    /// The batch before. A busy lane may lease a page before it hears that this batch has shortened its path.
+    private var admitted: [URLFingerprint: WaitingLinks] = [:]
 
     mutating func add(_ row: WaitingLinks) {
         for link in row.links where link.refusal == nil {
@@ -21,12 +23,13 @@ struct WaitingDepths: Sendable {
 
     mutating func beginBatch() { admitting = exchange(&next, with: Dictionary(minimumCapacity: next.count)) }
 
-    mutating func endBatch() { admitting = [:] }
+    mutating func endBatch() { admitted = exchange(&admitting, with: [:]) }
 
     /// The row with the shortest path to a URL, if that is below `depth`.
     func row(for identity: URLFingerprint, below depth: Int) -> WaitingLinks? {
         var best: WaitingLinks?
-        if let row = admitting[identity], row.head.depth < depth { best = row }
+        if let row = admitted[identity], row.head.depth < depth { best = row }
+        if let row = admitting[identity], row.head.depth < best?.head.depth ?? depth { best = row }
         if let row = next[identity], row.head.depth < best?.head.depth ?? depth { best = row }
         return best
     }
