@@ -80,8 +80,8 @@ async def look(page: Page) -> None:
 
     await page.value("document.querySelector('#run nav a').click()")
     await page.until("the overview is back", "!document.getElementById('overview').hidden")
-    await page.value("location.hash = 'runs/0'")
-    await expect(page, "run-message", "there is no run 0")
+    await page.value("location.hash = 'runs/f'")
+    await expect(page, "run-message", "there is no run f")
     assert await page.value("document.getElementById('run-details').hidden")
 
     # A link to the page works after a reload, which forgets the key.
