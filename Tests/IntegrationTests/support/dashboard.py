@@ -151,7 +151,8 @@ async def open_dashboard(page):
 
 async def check_charts(page, samples):
     """Reads each line against its own y axis and compares it with the history from before the page load."""
-    await page.until("the charts are drawn", "document.querySelector('.series')?.getAttribute('d')")
+    is_drawn = "document.querySelector('#overview .series')?.getAttribute('d')"
+    await page.until("the charts are drawn", is_drawn)
     for name, (unit, fields) in CHARTS.items():
         chart = await page.value(f"({READ_CHART})('{name}')")
         assert chart["unit"] == unit, chart
@@ -176,7 +177,7 @@ async def check_chart_controls(page):
     legend = "document.querySelector('#queue-chart li').textContent"
     await page.until("the legend follows the pointer", f"{legend} === '{first}'")
     await page.value("document.getElementById('range').value = '24h'")
-    is_one_point = "!document.querySelector('.series').getAttribute('d').includes('L')"
+    is_one_point = "!document.querySelector('#overview .series').getAttribute('d').includes('L')"
     await page.until("the 24-hour range has longer steps", is_one_point)
 
 
