@@ -47,7 +47,8 @@ extension EngineConfiguration {
             "backup.interval_secs", .node, .number(\.backup.intervalMs, 1_000...(365 * 86_400_000), .seconds),
             "Time between scheduled backups."),
         ConfigurationKey(
-            "backup.keep", .node, .number(\.backup.keep, 1...100_000, .count), "Scheduled backups to retain."),
+            "backup.keep", .node, .number(\.backup.keep, 1...100_000, .count),
+            "Scheduled backups to retain."),
         ConfigurationKey(
             "backup.region", .node, .optionalText(\.backup.region, lengthMax: 63),
             "Region to record in backups. Backups of another region are refused."),

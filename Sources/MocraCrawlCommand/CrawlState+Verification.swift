@@ -2,7 +2,7 @@ internal import Foundation
 internal import MocraEngine
 
 extension CrawlState {
-    /// What a resume would refuse or misread in the files beside a crawl's store. It reads them as a resume does.
+    /// What a resume would refuse or misread in the files beside a crawl's store.
     package static func faults(in path: String) -> [String] {
         var faults: [String] = []
         func check(_ read: () throws -> Void) {

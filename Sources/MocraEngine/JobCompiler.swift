@@ -34,7 +34,7 @@ package struct JobPlace: Sendable {
     package var sinks: [(name: String, sink: ConfiguredSink)] = []
     /// `jobs.prefixes`, with the account's name filled in.
     package var prefixes: [String] = []
-    /// What every member that the run may go to understands. A member ignores the options that it does not know.
+    /// What every member that the run may go to understands. A member ignores unknown options.
     package var commandVersion: Int = .max
     /// Whether a changed job keeps its time limit. Like a command, a run that resumes has only a new one.
     package var keepsTimeLimit: Bool = false

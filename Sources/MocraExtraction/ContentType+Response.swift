@@ -26,8 +26,8 @@ extension ContentType {
         return chosen
     }
 
-    /// What a body is read as. A browser would not look at the body of a type that it knows, and nor does this,
-    /// except that XHTML is a page under any XML type.
+    /// What a body is read as. As in a browser, the body does not overrule a known type, except that
+    /// XHTML is a page under any XML type.
     package static func of(body: RawSpan, declaredAs declared: ContentType?) -> ContentType? {
         let isUnknown: Bool = declared?.isUnknown ?? true
         if isUnknown, sniffsAsHTML(body) {

@@ -91,7 +91,7 @@ extension Response {
         try download.withBody(read)
     }
 
-    /// The parsed Content-Type, or nil if it is missing or invalid. Of several types, the last valid one counts.
+    /// The parsed Content-Type, or nil if it is missing or invalid. Of several, the last valid one counts.
     public var contentType: ContentType? { download.declaredType }
 
     /// Whether the body is HTML: by its media type, or by its first bytes if that is unknown or XML.

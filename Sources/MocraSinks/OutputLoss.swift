@@ -2,8 +2,8 @@ import Synchronization
 
 /// Remembers that a file of a sharded run has lost its earlier items on this node.
 ///
-/// The other sinks and shards go on, so the loss is stored beside the sink's position, and reported for as long
-/// as the run lasts.
+/// The other sinks and shards go on, so the loss is stored beside the sink's position, and reported for as
+/// long as the run lasts.
 ///
 /// Isolation: any thread.
 final class OutputLoss: Sendable {

@@ -18,7 +18,8 @@ struct FeedFormTests {
             ["/a", "/b", "/c.mp3"]
         ),
         (
-            "<rdf:RDF><rss:item><rss:link>/a</rss:link></rss:item><item rdf:about='https://h.test/b'/></rdf:RDF>",
+            "<rdf:RDF><rss:item><rss:link>/a</rss:link></rss:item>"
+                + "<item rdf:about='https://h.test/b'/></rdf:RDF>",
             ["/a", "/b"]
         ),
         ("<!DOCTYPE rss [<!-- it's -->]><rss><item><link>feed:https://h.test/a</link></item></rss>", ["/a"]),

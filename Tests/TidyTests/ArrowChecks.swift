@@ -52,7 +52,10 @@ enum ArrowChecks {
             module: "CPSL", within: ["Sources", "Tests"], only: ["Sources/MocraFastPath/URL"]),
         ImportRule(
             module: "CMocraHTML", within: ["Sources", "Tests"],
-            only: ["Sources/MocraExtraction", "Tests/CMocraHTMLTests", "Tests/CMocraContentTests"]),
+            only: [
+                "Sources/MocraExtraction", "Tests/CMocraHTMLTests", "Tests/CMocraContentTests",
+                "Tests/MocraExtractionTests",
+            ]),
         ImportRule(
             module: "CMocraContent", within: ["Sources", "Tests"],
             only: ["Sources/MocraExtraction/Content", "Tests/CMocraContentTests"]),

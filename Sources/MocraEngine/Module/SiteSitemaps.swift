@@ -163,7 +163,7 @@ struct SiteSitemap: Node {
         let head = response.withBody { body in
             unsafe body.withUnsafeBytes { unsafe Array($0.prefix(XMLList.headBytes)) }
         }
-        // Parsing is slow, so other responses are ruled out by a search, unless gzip or UTF-16 hides the text.
+        // Parsing is slow, so a search rules out other responses, unless gzip or UTF-16 hides the text.
         let roots: [StaticString] = ["rss", "feed", "rdf", "opml", "urlset", "sitemap", "<url", "<channel"]
         guard
             head.starts(with: [0x1F, 0x8B]) || head.prefix(8).contains(0)
@@ -215,6 +215,14 @@ struct SiteSitemap: Node {
             || bytes.hasPrefix(ignoringCase: "http", at: bytes.skippingWhitespace(from: 0))
     }
 
+    private static func truncation(_ limits: SitemapLimits) -> FetchFailure {
+        FetchFailure(
+            kind: .tooLarge,
+            message: "the sitemap is truncated, or exceeds \(limits.entriesMax) entries or"
+                + " \(limits.decodedBytesMax >> 20) MiB: only the earlier entries are used",
+            isRetryable: false)
+    }
+
     /// Returns one item for the sitemap, and requests for its entries. If parsing fails, the item has the
     /// error, and the entries before it are still followed.
     static func read(_ response: borrowing Response, saving: FileSaving? = nil) -> (
@@ -264,13 +272,7 @@ struct SiteSitemap: Node {
             unusable += report.skipped
             isSitemap =
                 !requests.isEmpty || report.format != .unknown && (report.format != .text || unusable == 0)
-            if report.isTruncated {
-                failure = FetchFailure(
-                    kind: .tooLarge,
-                    message: "the sitemap is truncated, or exceeds \(limits.entriesMax) entries or"
-                        + " \(limits.decodedBytesMax >> 20) MiB: only the earlier entries are used",
-                    isRetryable: false)
-            }
+            if report.isTruncated { failure = truncation(limits) }
         } catch {
             failure = FetchFailure(
                 kind: error == .bomb ? .bomb : error == .corrupt ? .decode : .internal,
@@ -315,6 +317,6 @@ extension CrawlWarning {
     }
 
     private static let entriesRemedy: String =
-        "to crawl just them, save the file with mocra fetch and pass it to --from; --sitemap also reads the site's"
-        + " own sitemaps"
+        "to crawl just them, save the file with mocra fetch and pass it to --from; --sitemap also reads"
+        + " the site's own sitemaps"
 }

@@ -90,8 +90,7 @@ package struct RunOpening {
         if !isNew, !registered.isEmpty, let warning = try SuffixListRow.mismatch(in: store) {
             counts.counters.warnings.add(warning)
         }
-        counts.counters.rules = try RuleRow.counts(in: store)
-        if !isNew, try store.value(.meta, RuleRow.countedKey) == nil { counts.counters.rules.add(.uncounted) }
+        counts.counters.rules = try RuleRow.counts(in: store, isResumed: !isNew)
         counts.outOfScope = try OutOfScopeHosts(store)
         self.counts = counts
         index = isNew ? IndexState() : try IndexState(store, counts, absent)

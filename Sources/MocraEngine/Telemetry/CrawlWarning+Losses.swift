@@ -1,6 +1,6 @@
 extension CrawlWarning {
-    /// The codes that leave out no page, file or row that the user asked for. scripts/generate-warning-reference
-    /// reads this list.
+    /// The codes that leave out no page, file or row that the user asked for.
+    /// scripts/generate-warning-reference reads this list.
     private static let lossless: Set<String> = Set(
         """
         ambiguous_decimal ambiguous_value bad_proxy block_list_unreadable block_lists_differ

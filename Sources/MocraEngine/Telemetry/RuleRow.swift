@@ -20,8 +20,9 @@ enum RuleRow {
     }
 
     /// Adds up the rows of all partitions.
-    static func counts(in store: any Store) throws(StoreError) -> RuleCounts {
+    static func counts(in store: any Store, isResumed: Bool = false) throws(StoreError) -> RuleCounts {
         var counts = RuleCounts()
+        if isResumed, try store.value(.meta, countedKey) == nil { counts.add(.uncounted) }
         try store.scanMeta(prefix) { _, value throws(RowError) in
             var reader = RowReader(value)
             counts.add(

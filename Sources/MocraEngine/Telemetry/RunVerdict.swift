@@ -1,6 +1,6 @@
 /// Compares what a run's rules have counted with what they were for, once the run has ended.
 ///
-/// It reads nothing but the summary, so the same check serves a command, a node and the sum of a run's shards.
+/// It reads only the summary, so the same check serves a command, a node and the sum of a run's shards.
 package struct RunVerdict {
     private let summary: RunSummary
     private let rules: RuleCounts

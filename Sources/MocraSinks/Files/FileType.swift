@@ -63,8 +63,8 @@ extension ContentType {
         ([0xFF, 0xD8, 0xFF], "image/jpeg"), (Array("GIF8".utf8), "image/gif"),
     ]
 
-    /// Whether no valid file of this type is empty or begins as HTML does. Servers send HTML as an Office type
-    /// on purpose, because spreadsheets open it.
+    /// Whether no valid file of this type is empty or begins as HTML does. Servers send HTML as an Office
+    /// type on purpose, because spreadsheets open it.
     package var promisesBinaryFile: Bool {
         let group: String = FileType.withMediaType(essence)?.group ?? String(essence.prefix { $0 != "/" })
         return essence == "application/pdf"

@@ -97,7 +97,7 @@ def test_only_a_seed_is_expanded_and_only_if_it_lists_urls(lab: Lab) -> None:
     for other in (Reply(f"{site.url}/map0\n", "text/plain"), Reply("<svg><url><loc>/map0</loc></url>", XML)):
         site.pages["/"] = other
         items, summary = crawl(lab, site)
-        assert (set(items), warnings(summary)) == ({"/"}, {})
+        assert (set(items), warnings(summary)) == ({"/"}, {"seeds_without_links": 1})
 
 
 def test_a_crawl_that_reads_the_seed_itself_gets_a_hint(lab: Lab) -> None:

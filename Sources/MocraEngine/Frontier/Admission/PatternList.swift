@@ -47,8 +47,8 @@ package struct PatternList: WatchedList {
         } catch {
             var problem: String = "\(error)"
             if case .selector(_, let offset, let reason) = error {
-                problem =
-                    "the regular expression \"\(text.prefix(200))\" is invalid at character \(offset + 1): \(reason)"
+                problem = "the regular expression \"\(text.prefix(200))\" is invalid at character"
+                problem += " \(offset + 1): \(reason)"
                 if text.hasPrefix("*") { problem += "; for any text, write .* in place of *" }
             }
             throw BlockList.Failure(description: HumanText.printable(problem))

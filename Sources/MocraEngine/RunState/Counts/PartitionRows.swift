@@ -46,8 +46,8 @@ struct PartitionRows {
         (total, keys) = (found.isEmpty ? nil : sum, found.filter { $0 != StoredCounts.key })
     }
 
-    /// Deletes the rows of partitions other than 0 and writes the totals of warnings and rules. The caller writes the
-    /// counters' total in the same batch.
+    /// Deletes the rows of partitions other than 0 and writes the totals of warnings and rules. The caller
+    /// writes the counters' total in the same batch.
     static func merge(in store: any Store) throws(StoreError) -> StoreBatch {
         var batch = StoreBatch()
         for name in [prefix, WarningRow.prefix, RuleRow.prefix] {

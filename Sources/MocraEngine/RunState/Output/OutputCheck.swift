@@ -106,8 +106,8 @@ struct OutputCheck {
                     .refused(
                         place: (database.databasePath ?? name).debugDescription,
                         reason:
-                            "it lacks the last \(HumanText.count(missing, "row")) that the crawl wrote: restore"
-                            + " it together with its -wal file"))
+                            "it lacks the last \(HumanText.count(missing, "row")) that the crawl wrote:"
+                            + " restore it together with its -wal file"))
             }
             restartedOutputs.append(name)
         }
@@ -166,7 +166,7 @@ struct OutputCheck {
             isOwnFile && ownFilesMayBeAhead || ![0, Self.boot].contains(record.boot)
             || amendsItems && !waiting.isEmpty
         try files.requireOwnManifest()
-        if let last = parts[name]?.last,
+        if let last = parts[name]?.last, !restartedOutputs.contains(name),
             !([files.path(last.number)] + PartManifest.paths(of: files.path)).contains(
                 where: OutputFiles.exists)
         {

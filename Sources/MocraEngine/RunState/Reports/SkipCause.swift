@@ -19,7 +19,7 @@ enum SkipCause {
         }
     }
 
-    /// Each pattern that has refused or accepted a URL has a count, even if the job no longer has the pattern.
+    /// Each pattern that has refused or accepted a URL has a count, even if the job no longer has it.
     private static func pattern(refusing url: WebURL, _ rules: RuleCounts) -> String? {
         func firstMatch(_ kind: RuleCount.Kind) -> String? {
             let texts: [String] = rules.all(kind).map(\.rule).filter {
