@@ -254,7 +254,11 @@ extension CrawlCommand {
         var quiet = false
         @Flag(help: "Print the summary as one JSON object on standard output. Requires -o FILE.")
         var json = false
-        @Flag(help: "Exit with 3 in place of 0 if a warning says that pages, files or rows may be missing.")
+        @Flag(
+            help: """
+                Exit with 3 in place of 0 if a warning says that pages, files or rows may be missing. A \
+                resume needs the flag again.
+                """)
         var strict: Bool = false
     }
 }

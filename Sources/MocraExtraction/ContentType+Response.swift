@@ -12,10 +12,13 @@ extension ContentType {
     }
 
     /// The last valid type in a list with commas. It keeps the charset of an equal type just before it.
+    ///
+    /// Unlike in a browser, HTML stays HTML if it comes first. So does a first value that says the same.
     package static func field(among list: String) -> String {
         guard list.utf8.contains(UInt8(ascii: ",")) else { return list }
         var (chosen, last): (String, ContentType?) = (list, nil)
-        for value in values(in: list) {
+        let values: [String] = Self.values(in: list)
+        for value in values {
             guard let type = parse(value), type.essence != "*/*" else { continue }
             if type.essence != last?.essence { last = type }
             chosen = value
@@ -23,7 +26,10 @@ extension ContentType {
                 chosen = "\(type.essence); charset=\(charset)"
             }
         }
-        return chosen
+        guard let first = parse(values[0]), let type = parse(chosen) else { return chosen }
+        let isSame: Bool =
+            first.essence == type.essence && first.charset?.lowercased() == type.charset?.lowercased()
+        return isSame || first.isHTML && !type.isHTML ? values[0] : chosen
     }
 
     /// What a body is read as. As in a browser, the body does not overrule a known type, except that

@@ -185,6 +185,14 @@ public struct Download: ~Copyable, Sendable {
         }
     }
 
+    /// Content-Type for an item: the first field, unless a later one names another type.
+    package var reportedType: String? {
+        let (first, field): (String?, String?) = (header("content-type"), typeField)
+        let isSame: Bool =
+            first == field || first.flatMap(ContentType.parse)?.essence == declaredType?.essence
+        return isSame ? first : field
+    }
+
     package var declaredType: ContentType? { typeField.flatMap(ContentType.parse) }
 
     /// What the body is read as.

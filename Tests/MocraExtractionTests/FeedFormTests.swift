@@ -35,7 +35,12 @@ struct FeedFormTests {
             #"{"version":"https:\/\/jsonfeed.org\/version\/1.1","items":[{"id":"1","url":"/a"},"#
                 + #"{"id":"2","attachments":[{"url":"/b.mp3"}]},{"id":"3"}]}"#, ["/a", "/b.mp3"]
         ),
-        (#"{"items":[{"url":"/a"}]}"#, []),
+        ("# By <a@h.test>\nhttps://h.test/a", ["/a"]),
+        (
+            "<rss><item><guid>p/a</guid></item><item><link href=''>/b</link></item></rss>",
+            ["/feeds/p/a", "/b"]
+        ),
+        (#"{"home":"https://jsonfeed.org","items":[{"url":"/a"}]}"#, []),
         ("<config><feed><entry><link href='/a'/></entry></feed></config>", []),
     ]
 
@@ -57,6 +62,7 @@ struct FeedFormTests {
             ("text/plain, text/html", "text/html", nil),
             ("text/html;charset=gbk, text/html", "text/html", "gbk"),
             ("text/plain;charset=gbk, text/html", "text/html", nil), ("text/html, */*, ", "text/html", nil),
+            ("text/html, text/plain", "text/html", nil),
             ("text/html;x=\", text/plain", "text/html", nil),
         ] as [(String, String, String?)])
     func severalTypes(list: String, essence: String, charset: String?) {

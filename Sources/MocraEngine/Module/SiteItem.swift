@@ -43,7 +43,7 @@ struct SiteItem: JSONRepresentable {
         depth = response.depth
         parent = response.parent?.href
         answer = Answer(
-            status: response.status, contentType: response.download.typeField, bytes: response.bodyBytes,
+            status: response.status, contentType: response.download.reportedType, bytes: response.bodyBytes,
             wireBytes: response.wireBytes, isTruncated: response.isTruncated && features?.file == nil,
             title: title, links: links,
             location: location)

@@ -175,6 +175,18 @@ struct SiteSitemap: Node {
         // Damage beyond the root element is for `read` to report.
         try? parser.feed(head.span) { _ in }
         let format = (try? parser.finish(isWhole: false) { _ in })?.format
+        // Most RDF is no feed.
+        if format == .rss, head.span.contains(ignoringCase: "<rdf"),
+            !head.span.contains(ignoringCase: "channel"),
+            !head.span.contains(ignoringCase: "item")
+        {
+            return nil
+        }
+        // A script's notice comes with a feed's or a page's type. Other text may only quote a feed.
+        let first = head.first { !ASCII.isWhitespace($0) } ?? 0
+        let isProse =
+            (0x21...0x7E).contains(first) && first != UInt8(ascii: "<") && first != UInt8(ascii: "{")
+        if isProse, let type = response.contentType, !type.isHTML, !type.isXML { return nil }
         return format == .text || format == .unknown ? nil : format
     }
 
@@ -317,6 +329,6 @@ extension CrawlWarning {
     }
 
     private static let entriesRemedy: String =
-        "to crawl just them, save the file with mocra fetch and pass it to --from; --sitemap also reads"
-        + " the site's own sitemaps"
+        "to crawl just them, save the file with mocra fetch and crawl with --from FILE --depth 0;"
+        + " --sitemap also reads the site's own sitemaps"
 }

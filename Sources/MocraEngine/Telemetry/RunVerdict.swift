@@ -94,18 +94,25 @@ package struct RunVerdict {
         // A recrawl does not save unchanged files again.
         guard summary.progress.changes?.notModified ?? 0 == 0 else { return [] }
         let types: [RuleCount] = rules.all(.saveType).filter { !$0.rule.isEmpty }
-        if let refused = refusedFiles(of: types.filter { $0.matched == 0 }.map(\.rule)) { return [refused] }
+        // Files that --save-match has refused did get past the URL patterns.
+        if rules[.saveMatch, ""].refused == 0,
+            let refused = refusedFiles(of: types.filter { $0.matched == 0 }.map(\.rule))
+        {
+            return [refused]
+        }
         guard !types.isEmpty, types.allSatisfy({ $0.matched == 0 }), summary.statusClasses[2] > 0 else {
             return []
         }
+        // Withheld files have a warning of their own.
+        guard !summary.warnings.contains(where: { $0.code == "usage_reserved" }) else { return [] }
         let other: RuleCount =
             [rules[.saveMatch, ""], rules[.saveType, ""]].first { $0.refused > 0 } ?? types[0]
         return [
             CrawlWarning(
                 code: "no_files_saved", count: max(1, other.refused), example: other.example,
-                cause: "no response was a file that --save-type and --save-match accept",
-                remedy: "crawl again with options that accept the example, or with --allow-host for the host"
-                    + " of the files")
+                cause: "no response was a file that the options for saving accept",
+                remedy: "check that --include, --exclude and --allow-host let the crawl reach the files, and"
+                    + " that --save-type and --save-match accept them")
         ]
     }
 

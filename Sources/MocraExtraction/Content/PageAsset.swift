@@ -47,11 +47,13 @@ package struct PageAsset: Sendable, Hashable {
         var assets: [PageAsset] = []
         var player = Kind.video
         for node in nodes {
+            // No valid name is that long.
+            let policy: String? = node["referrerpolicy"].flatMap { $0.utf8.count <= 40 ? $0 : nil }
             func add(_ kind: Kind?, _ references: [String?]) {
                 guard let kind else { return }
                 for case let reference? in references where namesFile(reference) {
                     assets.append(
-                        PageAsset(reference: reference, kind: kind, referrerPolicy: node["referrerpolicy"]))
+                        PageAsset(reference: reference, kind: kind, referrerPolicy: policy))
                 }
             }
             switch node.name.lowercased() {
@@ -66,8 +68,15 @@ package struct PageAsset: Sendable, Hashable {
             case "iframe" where nesting < nestingMax:
                 guard let text = node["srcdoc"] else { break }
                 let inner = HTMLDocument(text, url: node.document.baseURL)
+                let own: String? = inner.css("meta[name='referrer' i]::attr(content)").nodes.last.map {
+                    String($0.text.prefix(40))
+                }
                 for asset in all(among: inner.css(elements), nesting: nesting + 1) {
-                    add(asset.kind, [inner.resolve(asset.reference)?.href ?? asset.reference])
+                    let reference: String = inner.resolve(asset.reference)?.href ?? asset.reference
+                    assets.append(
+                        PageAsset(
+                            reference: reference, kind: asset.kind,
+                            referrerPolicy: asset.referrerPolicy ?? own))
                 }
             case "script": add(.script, [node["src"] ?? node["href"] ?? node["xlink:href"]])
             case "link": add(kind(ofLink: node), [node["href"]] + images(of: node, in: ["imagesrcset"]))

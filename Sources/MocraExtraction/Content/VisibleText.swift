@@ -68,8 +68,10 @@ private struct RegionReader {
     }
 
     private static let main = HTMLSelector(literal: "main, [role=main]")
+    /// A page that hides itself whole is shown by a script.
     private static let hidden = HTMLSelector(
-        literal: "[hidden], dialog:not([open]), [style*='display:none'], [style*='display: none']")
+        literal: ":is([hidden], dialog:not([open]), [style*='display:none'], [style*='display: none'])"
+            + ":not(html, body)")
     /// Grouped by attribute, so that an element without it is tested once instead of for every name.
     private static let surroundings: HTMLSelector = {
         let roles = ["navigation", "banner", "contentinfo", "complementary", "search"]

@@ -2,7 +2,9 @@
 enum JSONFeed {
     /// Whether JSON that starts with these bytes is a feed. Its version is a URL of that site.
     static func begins(_ head: [UInt8]) -> Bool {
-        head.span.extracting(first: XMLList.headBytes).contains(ignoringCase: "jsonfeed.org")
+        let start: Span<UInt8> = head.span.extracting(first: XMLList.headBytes)
+        return start.contains(ignoringCase: "jsonfeed.org/version")
+            || start.contains(ignoringCase: "jsonfeed.org\\/version")
     }
 
     /// Nil if the JSON is invalid. An entry is nil if it has neither a usable URL nor a file.

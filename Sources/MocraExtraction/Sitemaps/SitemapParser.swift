@@ -252,9 +252,11 @@ package struct SitemapParser: ~Copyable {
     private mutating func lineByte(_ byte: UInt8, _ found: (SitemapEntry) -> Void) {
         if byte == 0x0A || byte == 0x0D { return endLine(found) }
         if line.isEmpty, ASCII.isWhitespace(byte) { return }
-        if byte == UInt8(ascii: "<"), report.entries == 0, !SitemapEntry.isHTTP(line) {
+        let endsDeclaration = byte == UInt8(ascii: "l") && line.suffix(4).elementsEqual("<?xm".utf8)
+        if line.isEmpty && byte == UInt8(ascii: "<") || endsDeclaration, report.entries == 0 {
             // The XML starts here, after stray text such as a server's error message.
             (content, report.skipped) = (.xml, 0)
+            for earlier in line.suffix(4) { scan(earlier, found) }
             return scan(byte, found)
         }
         if line.count < limits.locationBytesMax {

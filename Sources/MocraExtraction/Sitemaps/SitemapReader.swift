@@ -92,7 +92,9 @@ struct SitemapReader: Sendable {
         }
         depth += 1
         while let last = bases.last, last.depth >= depth { bases.removeLast() }
-        if let base = attributes.base, bases.count < Self.basesMax {
+        if let base = attributes.base, bases.count < Self.basesMax,
+            bases.reduce(base.count, { $0 + $1.reference.utf8.count }) <= limits.locationBytesMax
+        {
             bases.append((depth, Self.trimmed(base)))
         }
         if format == .opml {
@@ -141,6 +143,7 @@ struct SitemapReader: Sendable {
             var relation = Self.trimmed(attributes.rel ?? Array("alternate".utf8)).lowercased()[...]
             if relation.hasPrefix(Self.relationPrefix) { relation.removeFirst(Self.relationPrefix.count) }
             if relation == "enclosure" { Self.add(attributes.href, attributes.type, to: &open) }
+            if format == .rss, isOwn, relation != "enclosure", open.location.isEmpty { field = .location }
             guard relation == "alternate", open.location.isEmpty else { break }
             if let href = attributes.href {
                 if format == .atom { keep(href, in: &open.location) }
@@ -249,7 +252,8 @@ struct SitemapReader: Sendable {
         entry = nil
         // A feed's ids are often opaque.
         let hasReserve =
-            format == .sitemap || SitemapEntry.isHTTP(open.reserve) || open.reserve.first == UInt8(ascii: "/")
+            format == .sitemap || SitemapEntry.isHTTP(open.reserve)
+            || open.reserve.contains(UInt8(ascii: "/")) && !open.reserve.contains(UInt8(ascii: ":"))
         let written = [open.location, open.alternate, hasReserve ? open.reserve : [], open.own].lazy.map {
             Self.trimmed($0)
         }

@@ -99,12 +99,22 @@ def test_a_linked_feed_gives_ordinary_links_and_its_unusable_entries_are_counted
         assert "linked_list_unread" in done.stderr and site.paths.count("/post") == 1
 
 
+def test_a_text_that_quotes_a_feed_is_not_one(lab):
+    quote = "A feed has <?xml?>\n<rss> at its root, and <item><link>/post</link></item> for each post"
+    site = Site(lab, {"/": links("/notes"), "/notes": Reply(quote, "text/plain")})
+    assert crawl(lab, site, "--strict")[0].keys() == {"/", "/notes"}
+
+
 def test_the_hint_for_an_unread_feed_crawls_just_its_entries(lab):
-    site = Site(lab, {"/post": links()})
+    site = Site(lab, {"/post": links("/whole-site")})
     site.pages["/feed"] = Reply(f"<rss><item><link>{site.url}/post</link></item></rss>", "text/xml")
-    assert "--from" in run(lab, "crawl", site.url + "/feed", *FAST, "--select", "h=css:h1").stderr
+    assert (
+        "--from FILE --depth 0" in run(lab, "crawl", site.url + "/feed", *FAST, "--select", "h=css:h1").stderr
+    )
     (lab.directory / "feed.xml").write_text(run(lab, "fetch", site.url + "/feed", "--allow-private").stdout)
-    done = run(lab, "crawl", "--from", "feed.xml", *FAST, "--select", "h=css:h1", "--no-state")
+    done = run(
+        lab, "crawl", "--from", "feed.xml", "--depth", "0", *FAST, "--select", "h=css:h1", "--no-state"
+    )
     assert json.loads(done.stdout)["url"] == site.url + "/post"
 
 

@@ -173,6 +173,7 @@ def test_an_error_page_is_not_saved_as_a_file(lab):
         "/good.png": PNG,
         "/error.png": Reply(error, "image/png"),
         "/empty.pdf": Reply(b"", "application/pdf"),
+        "/xhtml.png": Reply(b'<?xml version="1.0"?><!DOCTYPE html><html>' + bytes(2 << 20), "image/png"),
         "/drawing.svg": Reply(b"<svg></svg>", "image/svg+xml"),
         "/sheet.xls": Reply(error, "application/vnd.ms-excel"),
         "/any.bin": Reply(error, "application/octet-stream"),
@@ -181,7 +182,7 @@ def test_an_error_page_is_not_saved_as_a_file(lab):
     items, summary = crawl(lab, site, "--save", "out", "--save-match", r"\.[a-z]+$")
     saved = {name.rpartition("/")[2] for name in files_in(lab.directory / "out")}
     assert saved == {"good.png", "drawing.svg", "sheet.xls", "any.bin"}
-    assert warnings(summary) == {"file_mismatch": 2}
+    assert warnings(summary) == {"file_mismatch": 3}
     assert items["/error.png"]["error"] and items["/empty.pdf"]["error"]
 
 
@@ -189,12 +190,12 @@ def test_an_error_page_is_not_saved_as_a_file(lab):
 def test_a_purpose_withholds_files_that_ask_not_to_be_indexed(lab, flags, saved):
     pages = {
         "/a.png": Reply(PNG.body, "image/png", headers={"X-Robots-Tag": "noimageindex"}),
-        "/b.pdf": Reply(PDF.body, "application/pdf", headers={"X-Robots-Tag": "noindex"}),
+        "/b.pdf": Reply(PDF.body + bytes(2 << 20), "application/pdf", headers={"X-Robots-Tag": "noindex"}),
         "/c.pdf": Reply(PDF.body, "application/pdf", headers={"X-Robots-Tag": "noimageindex"}),
     }
     _, summary = crawl(lab, Site(lab, pages | {"/": links(*pages)}), "--save", "out", *flags)
     assert len(files_in(lab.directory / "out")) == saved
-    assert warnings(summary).get("noindex_files") == (None if flags else 2)
+    assert warnings(summary) == {"usage_reserved" if flags else "noindex_files": 2}
 
 
 @pytest.mark.parametrize(

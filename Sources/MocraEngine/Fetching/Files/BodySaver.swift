@@ -118,7 +118,7 @@ final class BodySaver: Sendable {
         let type = typeField.flatMap(ContentType.parse)
         let length = stream.header("content-length").flatMap { Int($0) }.map { max(0, $0) }
         var limit = request.bodyBytesMax ?? bodyBytesMax
-        while answer.body.count < FileSaving.headBytes, try await Self.read(&stream, into: &answer.body) {}
+        while !FileSaving.tellsType(answer.body), try await Self.read(&stream, into: &answer.body) {}
         let headers = answer.headers
         let header = { (name: String) in
             name == "content-type" ? typeField : headers.first { $0.name.lowercased() == name }?.value
@@ -142,7 +142,9 @@ final class BodySaver: Sendable {
                 failure = try await saveRest(&transfer, after: broken, on: loop, in: &answer)
             }
         } else {
-            let mediaLimit = type?.isText == false ? request.mediaBytesMax : nil
+            // An error page under a file's type is read, so that it is not mistaken for a skipped file.
+            let isMedia = unsafe type?.isText == false && !FileSaving.isNoFile(answer.body.span.bytes)
+            let mediaLimit = isMedia ? request.mediaBytesMax : nil
             if let mediaLimit { limit = length ?? 0 > mediaLimit ? 0 : mediaLimit }
             try await collect(&stream, upTo: limit, in: &answer)
             answer.isBodySkipped = answer.isTruncated && mediaLimit != nil

@@ -4,7 +4,8 @@ import MocraFastPath
 package struct FileSaving: Sendable {
     private static let binary: String = "application/octet-stream"
     /// How much of a body tells its type.
-    static let headBytes: Int = 8
+    private static let headBytes: Int = 8
+    private static let markupHeadBytes: Int = 512
 
     /// One entry of `types`.
     typealias WantedType = (name: String, types: FileTypes)
@@ -52,7 +53,15 @@ package struct FileSaving: Sendable {
     }
 
     /// Whether a body that begins like this cannot be a file whose type `promisesBinaryFile`.
-    static func isNoFile(_ head: RawSpan) -> Bool { head.byteCount == 0 || ContentType.sniffsAsHTML(head) }
+    static func isNoFile(_ head: RawSpan) -> Bool {
+        head.byteCount == 0 || ContentType.of(body: head, declaredAs: nil)?.isHTML == true
+    }
+
+    /// Whether enough of a body has arrived to tell its type.
+    static func tellsType(_ head: [UInt8]) -> Bool {
+        let first: UInt8? = head.first { !ASCII.isWhitespace($0) && ![0xEF, 0xBB, 0xBF].contains($0) }
+        return head.count >= (first ?? UInt8(ascii: "<") == UInt8(ascii: "<") ? markupHeadBytes : headBytes)
+    }
 
     /// Nil if the response has no whole body.
     func choice(for response: borrowing Response) -> Choice? {

@@ -101,9 +101,11 @@ struct RangeContinuation: Sendable {
     }
 
     /// Some servers ignore `If-Range`, so the validator is compared too. A 206 must repeat an `ETag`, but
-    /// need not repeat `Last-Modified`.
+    /// need not repeat `Last-Modified`. A server that has read `If-Range` then omits `Content-Type` too.
     private func isSameVersion(_ headers: [HeaderField]) -> Bool {
-        guard let value = CacheRules.value(validator.name, headers) else { return validator.name != "etag" }
+        guard let value = CacheRules.value(validator.name, headers) else {
+            return validator.name != "etag" && CacheRules.value("content-type", headers) == nil
+        }
         return value == validator.value
     }
 

@@ -60,7 +60,7 @@ private struct ListRow: JSONRepresentable {
         failure = response.failure
         input = Self.input(of: response.request, redirectChain)
         answer = Answer(
-            status: response.status, contentType: response.download.typeField, bytes: response.bodyBytes,
+            status: response.status, contentType: response.download.reportedType, bytes: response.bodyBytes,
             wireBytes: response.wireBytes,
             isTruncated: response.isTruncated && response.download.savedFile == nil,
             location: (300..<400).contains(response.status) ? response.header("location") : nil)

@@ -11,8 +11,7 @@ final class SavedFileStage: Feature {
                 response.download.savedFile == nil,
                 response.request.method != "HEAD", let type = response.contentType, type.promisesBinaryFile,
                 saving.choice(for: response)?.isSaved == true,
-                // A body that is not saved is dropped if it is large, and only such a one is not saved.
-                response.isBodySkipped || !response.isTruncated && response.withBody(FileSaving.isNoFile)
+                !response.isBodySkipped, response.withBody(FileSaving.isNoFile)
             else { return .next }
             let message = "the body is empty or an HTML page, although its type is \(type.essence)"
             attempt.decision = .fail(
@@ -31,13 +30,13 @@ final class SavedFileStage: Feature {
             guard let saving = attempt.saver?.saving, !response.isHTML || saving.mayTakePages,
                 let choice = saving.choice(for: response)
             else { return .next }
+            attempt.ruleCounts += saving.counts(of: choice, at: response.url)
             if choice.isSaved,
                 let directive = response.robots.directive(against: choice.type, at: response.fetchedAt)
             {
                 if usage?.purposes[attempt.module].isEmpty == false { return .wait }
                 attempt.gaps.add(.noindexFile(response.url, directive: directive))
             }
-            attempt.ruleCounts += saving.counts(of: choice, at: response.url)
             return .next
         }
 
@@ -48,7 +47,7 @@ final class SavedFileStage: Feature {
             if response.isHTML, attempt.isInScope, attempt.rules?.reach.carriesWork != true {
                 attempt.output.followLinks(of: response)
             }
-            return await usage?.withhold(attempt, reason: "the file has the directive \(directive)")
+            return await usage?.withhold(attempt, reason: "marked with the directive \(directive)")
         }
     }
 
