@@ -101,7 +101,7 @@ def part(start: int, size: int, length: object, headers: dict[str, str]) -> Repl
     if not data:
         return Reply(status=416, headers={"Content-Range": f"bytes */{len(OLD)}"})
     span = {"Content-Range": f"bytes {start}-{start + len(data) - 1}/{length}"}
-    return Reply(data, "application/octet-stream", 206, span | headers)
+    return Reply(data, "application/octet-stream" if headers else None, 206, span | headers)
 
 
 def chunked_start() -> Reply:
@@ -123,6 +123,17 @@ def test_every_valid_range_continues_the_download(lab: Lab, first: Reply, second
     data, requests = download(lab, lambda _, start: second(start) if start else first)
     assert data == OLD
     assert [span for span, _ in requests].count(None) == 1
+
+
+def test_a_range_that_shows_no_sign_of_if_range_is_not_joined(lab: Lab) -> None:
+    new = OLD[::-1]
+    whole = [broken(OLD, DATE), Reply(new, "application/octet-stream")]
+
+    def script(_, start):
+        span = {"Content-Range": f"bytes {start}-{len(new) - 1}/{len(new)}"}
+        return Reply(new[start:], "application/octet-stream", 206, span) if start else whole.pop(0)
+
+    assert download(lab, script)[0] == new
 
 
 def test_a_continuation_sends_the_cookies_of_its_download(lab: Lab) -> None:
