@@ -54,7 +54,8 @@ struct CrawlDamageTests {
                 try FileManager.default.removeItem(atPath: crawl.state)
             }
         }
-        #expect(refusals > 0, "nothing of what was flipped was seen")
+        // A clean stop leaves its logs empty. Verdict/outputs.py damages the log of a crawl that was killed.
+        #expect((refusals > 0) == (kind != ".log"), "\(refusals) refusals")
     }
 
     @Test("a damaged crawl.json is reported, and --fresh starts over")

@@ -12,7 +12,7 @@ struct SinksGuideTests {
         let blocks = guide.components(separatedBy: "```sh\n").dropFirst().map {
             $0.components(separatedBy: "```")[0]
         }
-        #expect(blocks.count == 6)
+        #expect(blocks.count == 7)
         let links = (0..<60).map { "<a href=\"/page/\($0)\">\($0)</a>" }.joined()
         let origin = try ScriptedOrigin { request in
             .html("<title>\(request.target)</title><h1>About \(request.target)</h1>" + links)
@@ -25,6 +25,8 @@ struct SinksGuideTests {
                 [ "$1" != crawl ] || more=(--allow-private --delay 0 --quiet)
                 "\(try Mocra.binary())" "$@" "${more[@]}"
             }
+            # The guide's remote archive is the one that an earlier block has written.
+            curl() { cat pages.warc.gz; }
             PATH="\(TestData.packageRoot)/.build/python/bin:$PATH"
             set -euo pipefail
 
@@ -40,6 +42,7 @@ struct SinksGuideTests {
         #expect(output.contains("{\"url\":\"\(origin.url("/"))") && output.contains("\n61\n"))
         #expect(output.contains("url,status,title\r\n"))
         #expect(output.contains("part-00002.jsonl\n"))
+        #expect(try readText(directory.file("text.jsonl")).contains("About /page/7"))
         let headings = try readText(directory.file("headings.csv"))
         #expect(headings.contains("\(origin.url("/page/7")),About /page/7\r\n"))
         #expect(headings.split(separator: "\r\n").count == 62)

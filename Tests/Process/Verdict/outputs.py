@@ -7,8 +7,9 @@ import subprocess
 from contextlib import closing
 
 import pytest
-from Content.sites import FAST, Site, article, run, wait_until, warnings
+from Content.sites import FAST, Site, article, run, start, wait_until, warnings
 from Jobs import support as jobs
+from serving import Gate
 
 
 def chain(lab):
@@ -98,3 +99,19 @@ def test_verify_reports_each_harm_that_a_resume_would_refuse_or_misread(lab, har
             done.stderr,
         )
     assert any(name.suffix == ".log" for name in intact)
+
+
+def test_a_damaged_log_of_a_killed_crawl_stops_the_resume(lab):
+    site, gate = chain(lab), Gate()
+    site.observers.append(gate.enter)
+    with gate.after(25):
+        process = start(lab, "crawl", site.url, *FAST, "--state", "state", "-o", "rows.jsonl")
+        gate.wait()
+        process.kill()
+        process.wait()
+    log = max((lab.directory / "state/store").glob("*.log"))
+    content = bytearray(log.read_bytes())
+    content[len(content.rstrip(b"\0")) // 2] ^= 0xFF
+    log.write_bytes(content)
+    said = resume(lab, 100, 5).stderr
+    assert log.name in said and "damaged" in said
