@@ -21,10 +21,10 @@ RENDER = ["--render=always", *browser(wait_ms=90_000, timeout_ms=500_000)]
 class Shop:
     """Refuses the first request that matches, and notes those that come during its Retry-After."""
 
-    def __init__(self, lab, refused, seconds=PAUSE):
-        self.seconds = seconds
+    def __init__(self, lab, refused, seconds=PAUSE, has_download=False):
+        self.seconds, self.has_download = seconds, has_download
         self.refused, self.until, self.early, self.later = refused, None, [], []
-        self.has_refused = threading.Event()
+        self.has_refused, self.has_begun = threading.Event(), threading.Event()
         self.url = lab.serve(self.respond).base_url
 
     def respond(self, request):
@@ -32,6 +32,9 @@ class Shop:
         if self.until:
             (self.early if request.at < self.until else self.later).append(name)
         elif name == self.refused:
+            # A download that was sent at the same time must not arrive after the refusal.
+            if self.has_download:
+                self.has_begun.wait(60)
             self.until = time.monotonic() + self.seconds
             self.has_refused.set()
             return Reply("Slow down", status=429, headers={"Retry-After": str(self.seconds)})
@@ -56,6 +59,7 @@ class Shop:
         }.get(request.path, Reply("<p>A page</p>"))
 
     def break_after_refusal(self):
+        self.has_begun.set()
         yield FILE[:100_000]
         self.has_refused.wait(60)
 
@@ -85,7 +89,7 @@ def test_no_request_comes_before_the_end_of_a_retry_after(lab, kind):
     if kind == "browser" and not os.path.exists(SHELL):
         raise Skip("chromium-headless-shell is not installed: run scripts/bootstrap --test")
     refused, words, follower = KINDS[kind]
-    shop = Shop(lab, refused)
+    shop = Shop(lab, refused, has_download=kind == "rest-beside-page")
     arguments = words(lab, shop) if callable(words) else [shop.url * (w[0] == "/") + w for w in words]
     run(lab, "crawl", *arguments, *FAST, "-o", "items.jsonl")
     assert shop.early == []
