@@ -84,7 +84,8 @@ struct IncompleteCrawlTests {
         }
         let run = try await crawl.start(site.options + ["--quiet"])
         expectEnded(run.process, site.exitCode)
-        #expect(run.codes == [site.code] + (site.code == "robots_unavailable" ? ["seeds_without_links"] : []))
+        // An error status of robots.txt skips the seed.
+        #expect(run.codes == [site.code] + (site.mention == "status 500" ? ["seeds_without_links"] : []))
         #expect(run.warnings.contains { ($0.cause + $0.remedy).contains(site.mention) })
         #expect(run.process.standardError.contains("warning: \(site.code)"))
     }
