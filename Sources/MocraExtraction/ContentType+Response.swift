@@ -7,7 +7,7 @@ package import MocraFastPath
 extension ContentType {
     /// The one value that counts among a response's Content-Type fields. Nil if there is none.
     package static func field(in headers: [HeaderField]) -> String? {
-        let values: [String] = headers.filter { $0.name.lowercased() == "content-type" }.map(\.value)
+        let values: [String] = headers.filter { $0.isNamed("content-type") }.map(\.value)
         return values.isEmpty ? nil : field(among: values.joined(separator: ", "))
     }
 

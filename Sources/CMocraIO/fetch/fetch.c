@@ -440,6 +440,14 @@ void mocra_fetch_cancel(mocra_loop *loop, uint64_t token) {
     fetch_end(loop, item, MOCRA_EVENT_CANCEL, MOCRA_ERR_CANCELLED);
 }
 
+void mocra_fetch_lift_total_timeout(mocra_loop *loop, uint64_t token) {
+    fetch *item = fetch_of(loop, token);
+    if (item->state != FETCH_ACTIVE) return;
+    item->total_ns = MOCRA_TIMEOUT_NS_MAX;
+    item->total_deadline = loop->now + item->total_ns;
+    fetch_set_timer(loop, item);
+}
+
 void mocra_loop_cancel_all(mocra_loop *loop) {
     for (uint32_t i = 0; i < loop->fetches_made; i++)
         fetch_end(loop, fetch_at(loop, i), MOCRA_EVENT_CANCEL, MOCRA_ERR_CANCELLED);

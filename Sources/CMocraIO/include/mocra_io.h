@@ -302,6 +302,8 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
 int mocra_fetch_push(mocra_loop *loop, uint64_t token, const uint8_t *data, size_t length, bool last);
 // Ends a started fetch at once; its completion carries CANCELLED unless it was already finished.
 void mocra_fetch_cancel(mocra_loop *loop, uint64_t token);
+// Removes the total timeout of a streamed fetch whose head has arrived. Its other timeouts stay.
+void mocra_fetch_lift_total_timeout(mocra_loop *loop, uint64_t token);
 // Cancels every fetch that was started and has not finished.
 void mocra_loop_cancel_all(mocra_loop *loop);
 // Takes the next chunk of a streamed body, or returns false. The chunk counts against the receive window

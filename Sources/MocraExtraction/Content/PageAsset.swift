@@ -18,17 +18,6 @@ package struct PageAsset: Sendable, Hashable {
     /// How deep shadow roots and `srcdoc` documents are searched.
     static let nestingMax: Int = 4
 
-    private static let elements =
-        "img, source, video, audio, script[src], link[href], input[src], style, [style], embed,"
-        + " object, track, image, amp-img, use, script[href], script[xlink\\:href], feImage, [background],"
-        + " link[imagesrcset], template[shadowrootmode], iframe[srcdoc],"
-        + paintAttributes.map { " [\($0)*='url(']" }.joined(separator: ",")
-
-    /// The attributes of SVG that take a `url()`, as their CSS properties do.
-    private static let paintAttributes: [String] = [
-        "fill", "stroke", "filter", "mask", "clip-path", "marker-start", "marker-mid", "marker-end", "cursor",
-    ]
-
     /// The attributes from which Markdown takes an image's URL.
     private static let imageAttributes: [String] = {
         var names: [String] = []
@@ -40,10 +29,10 @@ package struct PageAsset: Sendable, Hashable {
 
     /// The assets of a page or an SVG file in document order, with repeats.
     package static func all(in document: HTMLDocument) -> [PageAsset] {
-        all(among: document.css(elements), nesting: 0)
+        all(among: EmbeddingElements.within(document.root), nesting: 0)
     }
 
-    private static func all(among nodes: HTMLSelection, nesting: Int) -> [PageAsset] {
+    private static func all(among nodes: [HTMLNode], nesting: Int) -> [PageAsset] {
         var assets: [PageAsset] = []
         var player = Kind.video
         for node in nodes {
@@ -56,7 +45,7 @@ package struct PageAsset: Sendable, Hashable {
                         PageAsset(reference: reference, kind: kind, referrerPolicy: policy))
                 }
             }
-            switch node.name.lowercased() {
+            switch node.name {
             case "img", "amp-img": add(.image, images(of: node, in: imageAttributes))
             case "input": add(.image, [node["src"]])
             case "image", "use", "feimage": add(.image, [node["href"] ?? node["xlink:href"]])
@@ -64,14 +53,14 @@ package struct PageAsset: Sendable, Hashable {
             case "embed": add(kind(ofEmbedded: node["src"], type: node["type"]), [node["src"]])
             case "object": add(kind(ofEmbedded: node["data"], type: node["type"]), [node["data"]])
             case "template" where nesting < nestingMax && node["shadowrootmode"] != nil:
-                assets += all(among: node.css(elements), nesting: nesting + 1)
+                assets += all(among: EmbeddingElements.within(node), nesting: nesting + 1)
             case "iframe" where nesting < nestingMax:
                 guard let text = node["srcdoc"] else { break }
                 let inner = HTMLDocument(text, url: node.document.baseURL)
                 let own: String? = inner.css("meta[name='referrer' i]::attr(content)").nodes.last.map {
                     String($0.text.prefix(40))
                 }
-                for asset in all(among: inner.css(elements), nesting: nesting + 1) {
+                for asset in all(among: EmbeddingElements.within(inner.root), nesting: nesting + 1) {
                     let reference: String = inner.resolve(asset.reference)?.href ?? asset.reference
                     assets.append(
                         PageAsset(
@@ -91,11 +80,14 @@ package struct PageAsset: Sendable, Hashable {
                 add(.image, images(of: node, in: imageAttributes.filter { $0.hasSuffix("srcset") }))
             default: break
             }
-            for name in ["style"] + paintAttributes {
-                if let value = node[name] { assets += all(inStyleSheet: value) }
-            }
+            for value in EmbeddingElements.styles(of: node) { assets += all(inStyleSheet: value) }
         }
         return assets
+    }
+
+    /// False if a page with these bytes certainly has no asset of these kinds, so that it needs no tree.
+    package static func mayOccur(_ kinds: Set<Kind>, in page: RawSpan) -> Bool {
+        kinds != [.file] || EmbeddingElements.mayEmbedFile(page)
     }
 
     /// The targets of `url()`, `image-set()` and `@import`. Complexity: O(n).

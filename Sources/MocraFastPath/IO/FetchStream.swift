@@ -32,7 +32,7 @@ public struct FetchStream: ~Copyable, Sendable {
 
     /// The value of the first field with this name, which is given in lower case.
     public borrowing func header(_ name: String) -> String? {
-        headers.first { $0.name.lowercased() == name }?.value
+        headers.first { $0.isNamed(name) }?.value
     }
 
     /// Returns the next chunk of the decoded body, or nil once it is complete or truncated (`isTruncated`).
@@ -44,6 +44,9 @@ public struct FetchStream: ~Copyable, Sendable {
 
     /// Whether the body was truncated at its limit. Valid once `next` has returned nil.
     public borrowing func isTruncated() -> Bool { mailbox.isTruncated }
+
+    /// Lets the body take any time. The idle timeout and the minimum rate still apply.
+    package borrowing func liftTotalTimeout() { mailbox.liftTotalTimeout() }
 
     deinit { mailbox.abandon() }
 }
@@ -187,6 +190,11 @@ final class StreamMailbox: Sendable {
     func cancel() {
         state.withLock { $0.isCancelled = true }
         loop.queue.mail(.closure { [self] in loop.cancelStream(self) })
+    }
+
+    func liftTotalTimeout() {
+        guard loop.isCurrent else { return loop.post { [self] in loop.liftTotalTimeout(of: self) } }
+        loop.liftTotalTimeout(of: self)
     }
 
     /// Releases unread chunks and cancels the fetch, once the reader is gone.

@@ -51,6 +51,11 @@ extension RingLoop {
         unsafe mocra_fetch_cancel(state.loop, stream.token)
     }
 
+    func liftTotalTimeout(of mailbox: StreamMailbox) {
+        guard let tag = mailbox.tag, let stream = state.streams[tag] else { return }
+        unsafe mocra_fetch_lift_total_timeout(state.loop, stream.token)
+    }
+
     func completeStream(_ completion: mocra_completion) {
         guard let stream = state.streams[completion.tag] else {
             preconditionFailure("a stream that nobody reads has news")

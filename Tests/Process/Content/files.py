@@ -135,7 +135,8 @@ def test_names_stay_inside_and_apart(lab: Lab) -> None:
     first, summary = crawl(lab, site, "--save", "files")
     assert warnings(summary)["file_renamed"] >= 4, summary
     names = [first[f"/{number}"]["path"].removeprefix(site.folder + "/") for number in range(1, 6)]
-    assert names[0] == "report.pdf" and names[1].startswith("report-"), names
+    renamed, plain = sorted(names[:2])
+    assert plain == "report.pdf" and renamed.startswith("report-"), names
     assert names[2:] == ["€_..txt", "4", "_profile"], names
     items, _ = crawl(lab, site, "--save", "files")
     assert all(items[path].get("path") == item.get("path") for path, item in first.items()), (
@@ -196,6 +197,21 @@ def test_assets_named_in_svg_and_css(lab: Lab) -> None:
     items, _ = crawl(lab, site, "--assets", "--save", "files")
     assert set(saved(lab, items.values())) >= {site.url + path for path in assets}
     assert sorted(site.paths) == sorted([*assets, "/", "/robots.txt"])
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+def test_embedded_files_are_found_in_any_case_and_encoding(lab: Lab, encoding: str) -> None:
+    tags = [
+        "<EMBED src=/0.pdf>",
+        "<Object data=/1.pdf></Object>",
+        "<video><track src=/2.pdf></video>",
+        "<iframe></iframe><iframe SRCDOC='&lt;embed src=/3.pdf>'></iframe>",
+    ]
+    pages = {f"/{n}": Reply(f"<p>Text{tag}".encode(encoding)) for n, tag in enumerate(tags)}
+    files = {f"/{n}.pdf": Reply("%PDF-1.4", "application/pdf") for n in range(len(tags))}
+    site = Site(lab, pages | files | {"/": links(*pages)})
+    items, _ = crawl(lab, site, "--save", "files", "--save-type", "pdf")
+    assert set(saved(lab, items.values())) == {site.url + path for path in files}
 
 
 def test_mislabelled_files(lab: Lab) -> None:

@@ -26,11 +26,8 @@ final class BodySaver: Sendable {
     /// Ends the run. The fetch then fails as cancelled, which leaves its page queued.
     private let fail: @Sendable (SinkError) -> Void
 
-    /// What the receiving task and the loop's callbacks tell each other.
     private final class Progress: Sendable {
-        let isFile = Atomic(false)
-        let isTimedOut = Atomic(false)
-        let isOver = Atomic(false)
+        let isOver: Atomic<Bool> = Atomic(false)
     }
 
     /// A file on its way to its writer, from one stream or several.
@@ -46,8 +43,6 @@ final class BodySaver: Sendable {
     }
 
     private static let writeBytes = 256 << 10
-    /// The longest timeout that a fetch can have.
-    private static let dayMs = 86_400_000
 
     init(
         _ saving: FileSaving, keepsBodies: Bool, _ limits: FetchConfiguration, fileBytesMax: Int?,
@@ -69,51 +64,21 @@ final class BodySaver: Sendable {
     func fetch(
         _ request: FetchRequest, on loop: RingLoop, requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
-        let progress = Progress()
-        let task = Task(executorPreference: loop.taskExecutor) { () -> Result<OwnedAnswer, FetchError> in
-            do throws(FetchError) {
-                return .success(try await self.receive(request, on: loop, progress, requested: requested))
-            } catch {
-                return .failure(error)
-            }
-        }
-        let timer = loop.schedule(at: LoopInstant.now().advanced(byMs: request.timeoutMs ?? timeoutMs)) {
-            guard !progress.isFile.load(ordering: .relaxed) else { return }
-            progress.isTimedOut.store(true, ordering: .relaxed)
-            task.cancel()
-        }
-        let result = await withTaskCancellationHandler {
-            await task.value
-        } onCancel: {
-            task.cancel()
-        }
-        loop.cancel(timer)
-        progress.isOver.store(true, ordering: .relaxed)
-        if case .failure(let error) = result, error.kind == .cancelled,
-            progress.isTimedOut.load(ordering: .relaxed)
-        {
-            throw FetchError(
-                kind: .timeoutTotal, code: "TIMEOUT_TOTAL", message: "the fetch exceeded its total timeout",
-                isRetryable: true)
-        }
-        return Download(try result.get())
-    }
-
-    private func receive(
-        _ request: FetchRequest, on loop: RingLoop, _ progress: Progress, requested: (@Sendable () -> Void)?
-    ) async throws(FetchError) -> OwnedAnswer {
         let startedAt = LoopInstant.now()
         var unlimited = request
-        unlimited.timeoutMs = Self.dayMs
+        unlimited.timeoutMs = request.timeoutMs ?? timeoutMs
         unlimited.bodyBytesMax = 1 << 60
         unlimited.mediaBytesMax = nil
         var stream = try await loop.stream(unlimited)
+        let progress = Progress()
+        defer { progress.isOver.store(true, ordering: .relaxed) }
         // A stream does not report when its request was sent, so `requested` is called once the response
         // begins.
         if let requested { loop.post { if !progress.isOver.load(ordering: .relaxed) { requested() } } }
         var answer = OwnedAnswer(status: stream.status, headers: stream.headers)
         answer.timing = DownloadTiming(stream.timing)
         answer.connection = stream.connection
+        answer.remoteAddress = stream.connection?.address
         let typeField = ContentType.field(in: answer.headers)
         let type = typeField.flatMap(ContentType.parse)
         let length = stream.header("content-length").flatMap { Int($0) }.map { max(0, $0) }
@@ -121,13 +86,13 @@ final class BodySaver: Sendable {
         while !FileSaving.tellsType(answer.body), try await Self.read(&stream, into: &answer.body) {}
         let headers = answer.headers
         let header = { (name: String) in
-            name == "content-type" ? typeField : headers.first { $0.name.lowercased() == name }?.value
+            name == "content-type" ? typeField : headers.first { $0.isNamed(name) }?.value
         }
         if mayStream?(headers, answer.body) != false,
             let writer = saving.writer(
                 for: request.url.foldingSpelling, status: stream.status, head: answer.body, header: header)
         {
-            progress.isFile.store(true, ordering: .relaxed)
+            stream.liftTotalTimeout()
             let keptBytes = keepsBodies || type?.isText != false ? limit : 0
             // The length of a compressed body is not that of the file.
             if header("content-encoding") == nil { try checkSize(length ?? 0) }
@@ -154,11 +119,8 @@ final class BodySaver: Sendable {
         answer.wireBytes = answer.headers.reduce(min(length ?? received, received)) {
             $0 + $1.name.utf8.count + $1.value.utf8.count + 4
         }
-        // The address is in the DNS cache by now. A request with its own proxy skips the lookup, which would
-        // reveal the crawl.
-        if request.proxy == .asConfigured { answer.remoteAddress = try? await loop.address(of: request.url) }
         answer.timing.totalUs = Int((LoopInstant.now().nanoseconds - startedAt.nanoseconds) / 1_000)
-        return answer
+        return Download(answer)
     }
 
     private func collect(
@@ -234,6 +196,7 @@ final class BodySaver: Sendable {
             guard Task.isCancelled else { return failure }
             throw .cancellation
         }
+        stream.liftTotalTimeout()
         let (status, headers) = (stream.status, stream.headers)
         await host.report(status: status, headers: headers, startedAt: startedAt)
         switch transfer.ranges?.received(status: status, headers: headers) {

@@ -15,6 +15,7 @@ struct SiteAssets {
     private(set) var skippedMedia: [WebURL] = []
 
     init(in response: borrowing Response, kinds: Set<PageAsset.Kind>) {
+        guard response.withBody({ PageAsset.mayOccur(kinds, in: $0) }) else { return }
         let type = response.contentType?.essence
         let document = response.isHTML || type == "image/svg+xml" ? response.document : nil
         guard document != nil || type == "text/css" else { return }
@@ -23,6 +24,7 @@ struct SiteAssets {
                 PageAsset.all(inStyleSheet: response.text())
             }
         isTruncated = response.takeExtractionFault() != nil
+        guard !assets.isEmpty else { return }
         let level = response.isHTML ? 0 : (response.meta[Self.levelKey].flatMap { Int($0) } ?? 0) + 1
         let limits = ExtractionLimits()
         var bytes = 0
