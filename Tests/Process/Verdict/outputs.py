@@ -7,7 +7,7 @@ import subprocess
 from contextlib import closing
 
 import pytest
-from Content.sites import FAST, Site, article, run, start, wait_until, warnings
+from Content.sites import FAST, Reply, Site, article, crawl, files_in, links, run, start, wait_until, warnings
 from Jobs import support as jobs
 from serving import Gate
 
@@ -50,6 +50,29 @@ def test_a_lost_directory_warns_once(lab, flags):
     shutil.rmtree(lab.directory / "out")
     assert "output_directory_lost" in warnings(json.loads(resume(lab, 20, 4).stdout))
     assert warnings(json.loads(resume(lab, 100, 0).stdout)).get("output_directory_lost", 1) == 1
+
+
+def test_a_pass_warns_once_about_a_lost_directory_and_its_remedy_restores_it(lab):
+    class Files(Site):
+        def respond(self, request):
+            is_known = "If-None-Match" in request.headers
+            return Reply(status=304) if is_known else super().respond(request)
+
+    site = Files(lab, {"/": links()})
+
+    def lost(*flags):
+        _, summary = crawl(lab, site, "--changes", "--state", "state", "--save", "files", *flags)
+        return "output_directory_lost" in warnings(summary)
+
+    assert not lost() and not lost(), "passes that have saved nothing"
+    site.pages["/"] = links("/a.pdf")
+    site.pages["/a.pdf"] = Reply("%PDF-1.4", "application/pdf", headers={"ETag": '"1"'})
+    assert not lost() and not lost()
+    shutil.rmtree(lab.directory / "files")
+    assert lost() and not lost()
+    assert not files_in(lab.directory / "files")
+    assert not lost("--write-unchanged")
+    assert files_in(lab.directory / "files") == {f"{site.folder}/a.pdf"}
 
 
 @pytest.mark.parametrize(("action", "code", "warning"), [("delete", 3, "lost"), ("rename", 0, "moved")])

@@ -132,11 +132,12 @@ extension CrawlWarning {
         "read it together with the other outputs, or crawl again with all of them"
 
     /// Finished files may have been shipped on purpose, so only the start that finds them gone says so.
-    static func directoryLost(_ place: String) -> CrawlWarning {
-        CrawlWarning(
+    static func directoryLost(_ place: String, ofPasses: Bool = false) -> CrawlWarning {
+        let option: String = ofPasses ? "--write-unchanged" : "--fresh"
+        return CrawlWarning(
             code: "output_directory_lost", subject: place,
-            cause: "the files from before this resume are all gone, and are not written again",
-            remedy: "unless you have moved them on purpose, restore them or crawl again with --fresh")
+            cause: "the files from before this start are all gone, and are not written again",
+            remedy: "unless you have moved them on purpose, restore them or crawl again with \(option)")
     }
 }
 

@@ -23,6 +23,13 @@ struct HistoryOpening {
         (runStore.rows as? RunStore)?.host.rows ?? runStore.rows
     }
 
+    static func keys(of module: CompiledModule, _ runStore: FeatureStore, _ options: RunOptions)
+        -> HistoryKeys
+    {
+        let root = (runStore.rows as? RunStore)?.host.ownKeyPrefix ?? []
+        return HistoryKeys(root: root, account: options.history.account, module: module.name)
+    }
+
     /// The run's stored counts, by partition.
     func counts() throws(StoreError) -> [Int: ChangeCounts] {
         let store = runStore.rows
@@ -42,8 +49,7 @@ struct HistoryOpening {
     mutating func pass(of module: CompiledModule) async throws(StoreError) -> HistoryPass? {
         guard module.changes != nil else { return nil }
         let (store, account) = (runStore.rows, options.history.account)
-        let root = (store as? RunStore)?.host.ownKeyPrefix ?? []
-        let keys = HistoryKeys(root: root, account: account, module: module.name)
+        let keys = Self.keys(of: module, runStore, options)
         let reader = HistoryReader(store: Self.database(of: runStore), keys: keys)
         var header: HistoryHeader = try reader.row(keys.header) ?? HistoryHeader()
         let (lastStamp, definition) = (header.stamp, definition(of: module))

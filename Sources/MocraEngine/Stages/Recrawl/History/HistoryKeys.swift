@@ -13,6 +13,7 @@ import MocraFastPath
 /// prefix | 6 | host key | kind | id (16 bytes)             OrphanRow
 /// prefix | 7                                               TableSearchRow
 /// prefix | 8                                               CoverageRow
+/// prefix | 9                                               the directory of saved files
 /// ```
 struct HistoryKeys: Sendable {
     enum Kind: UInt8 {
@@ -76,6 +77,7 @@ struct HistoryKeys: Sendable {
     var restore: [UInt8] { prefix + [3] }
     var tableSearch: [UInt8] { prefix + [7] }
     var coverage: [UInt8] { prefix + [8] }
+    var savedFiles: [UInt8] { prefix + [9] }
 
     func section(of kind: Kind) -> [UInt8] { prefix + [kind.section] }
 
