@@ -73,4 +73,6 @@ enum StoreDelivery: Sendable {
     /// The keys of hosts whose hold has begun or ended.
     case held([UInt64])
     case released([UInt64])
+    /// To be called, to tell the sender that its earlier messages have been read.
+    indirect case receipt(@Sendable () -> Void)
 }

@@ -45,6 +45,7 @@ final class StoredQueue {
         switch delivery {
         case .transferred: preconditionFailure("the result of a transfer is for the commit path")
         case .stored(let urls): pager.stored(urls, &frontier)
+        case .receipt(let confirm): confirm()
         case .held(let hosts): pager.held(hosts)
         case .released(let hosts): pager.released(hosts)
         case .queued(let queued):

@@ -132,7 +132,13 @@ final class LinkSieve: Sendable {
                 if !admission.isDone { try admission.admit(LinkAdmission.sliceLinks, &batch) }
             } then: { [self] in
                 guard slice == slices else { return }
-                if progress.value?.isDone == true { return finish(rows, on: index) }
+                if progress.value?.isDone == true {
+                    guard partitions.all[index].frontier.maxDepth != nil else {
+                        return finish(rows, on: index)
+                    }
+                    // A busy lane may lease a page before it hears that the batch has shortened its path.
+                    return partitions.send(.receipt { [self] in finish(rows, on: index) }, to: index)
+                }
                 admitSlice(
                     of: rows, on: index, progress, admitted: admitted + slices * LinkAdmission.sliceLinks)
             }

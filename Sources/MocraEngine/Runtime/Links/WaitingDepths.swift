@@ -7,13 +7,10 @@ import MocraFastPath
 struct WaitingDepths: Sendable {
     /// The memory for one link, here and in the batch before.
     static let linkBytes: Int = 96
-    private static let admittedLinksMax: Int = 32_768
 
     /// The rows for the next batch, and those of the batch that is being admitted.
     private var next: [URLFingerprint: WaitingLinks] = [:]
     private var admitting: [URLFingerprint: WaitingLinks] = [:]
-    /// Recent batches. A busy lane may lease a page before it hears that one has shortened its path.
-    private var admitted: [URLFingerprint: WaitingLinks] = [:]
 
     mutating func add(_ row: WaitingLinks) {
         for link in row.links where link.refusal == nil {
@@ -24,17 +21,13 @@ struct WaitingDepths: Sendable {
 
     mutating func beginBatch() { admitting = exchange(&next, with: Dictionary(minimumCapacity: next.count)) }
 
-    mutating func endBatch() {
-        // Small batches end in quick succession, so several of them are kept.
-        if admitted.count + admitting.count > Self.admittedLinksMax { admitted = [:] }
-        admitted.merge(exchange(&admitting, with: [:])) { $0.head.depth <= $1.head.depth ? $0 : $1 }
-    }
+    /// Call it once every lane has heard of the paths that the batch has shortened.
+    mutating func endBatch() { admitting = [:] }
 
     /// The row with the shortest path to a URL, if that is below `depth`.
     func row(for identity: URLFingerprint, below depth: Int) -> WaitingLinks? {
         var best: WaitingLinks?
-        if let row = admitted[identity], row.head.depth < depth { best = row }
-        if let row = admitting[identity], row.head.depth < best?.head.depth ?? depth { best = row }
+        if let row = admitting[identity], row.head.depth < depth { best = row }
         if let row = next[identity], row.head.depth < best?.head.depth ?? depth { best = row }
         return best
     }
