@@ -134,6 +134,8 @@ final class CrashHarness: Sendable {
             "--concurrency", "8", "--quiet", "--json",
         ] + (plan.hasAllOutputs ? Self.otherOutputs.flatMap { ["-o", crawl.place + "/" + $0] } : [])
             + (plan.fillsDisk ? ["--disk-reserve", "0"] : []) + (plan.loops.map { ["--loops", $0] } ?? [])
+            // One of the demo site's hosts never recovers, and would be asked for over a minute.
+            + ["--patience", "15s"]
     }
 
     /// Spreads the kills over the crawl. Of every ten, two hit start-up, one directly follows the previous
