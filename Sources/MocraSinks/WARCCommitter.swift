@@ -30,14 +30,14 @@ final class WARCCommitter: Sendable {
 
     private let file: JSONLinesFile
     private let index: JSONLinesFile
-    private let staysCached: Bool
+    private let keepsPageCache: Bool
     private let state: Mutex<State> = Mutex(State())
     private let running: DispatchGroup = DispatchGroup()
 
-    init(_ file: JSONLinesFile, index: JSONLinesFile, staysCached: Bool) {
+    init(_ file: JSONLinesFile, index: JSONLinesFile, keepsPageCache: Bool) {
         self.file = file
         self.index = index
-        self.staysCached = staysCached
+        self.keepsPageCache = keepsPageCache
     }
 
     var checkpoint: IndexCheckpoint? { state.withLock { $0.checkpoint } }
@@ -86,7 +86,7 @@ final class WARCCommitter: Sendable {
             state.withLock { $0.failure = error }
         }
         for batch in batches { batch.onEnd?(failure) }
-        if !staysCached, failure == nil { evict(before: batches.last?.length ?? 0) }
+        if !keepsPageCache, failure == nil { evict(before: batches.last?.length ?? 0) }
         let continues = state.withLock { state in
             state.isRunning = !state.waiting.isEmpty
             return state.isRunning

@@ -8,7 +8,7 @@ package struct WARCFiles: ~Copyable {
         /// Extra fields for each file's `warcinfo` record.
         package var facts: [(name: String, value: String)] = []
         /// Whether the file stays in the page cache, because it is about to be read.
-        package var staysCached: Bool = false
+        package var keepsPageCache: Bool = false
 
         package init(facts: [(name: String, value: String)] = []) { self.facts = facts }
     }
@@ -49,7 +49,7 @@ package struct WARCFiles: ~Copyable {
         self.file = file
         self.index = index
         indexedFile = WARCIndex.File(name: Self.name(path))
-        committer = WARCCommitter(file, index: index, staysCached: options.staysCached)
+        committer = WARCCommitter(file, index: index, keepsPageCache: options.keepsPageCache)
     }
 
     /// `pages.cdxj` for `pages.warc.gz`.

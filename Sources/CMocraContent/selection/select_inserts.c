@@ -136,9 +136,10 @@ static bool lists_stories(const select_totals *totals) {
 // Whether an ancestor has chosen text both before and after a box.
 static bool is_amid_text(const select_choice *choice, const select_box *box, uint32_t ancestor) {
     const select_box *outer = &choice->outline->boxes[ancestor];
-    const uint32_t *before = choice->chosen_before;
-    return before[outer->first_block] < before[box->first_block] &&
-           before[box->first_block + box->totals.blocks] < before[outer->first_block + outer->totals.blocks];
+    const uint32_t *chosen_sums = choice->chosen_before;
+    return chosen_sums[outer->first_block] < chosen_sums[box->first_block] &&
+           chosen_sums[box->first_block + box->totals.blocks] <
+               chosen_sums[outer->first_block + outer->totals.blocks];
 }
 
 // Links and next to nothing else. An author sets links in a paragraph, a list or a table, or under a heading.

@@ -92,7 +92,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
 
     /// Whether a URL is known and this link is no improvement, so that the caller need not build a candidate.
     /// If so, it is counted as a duplicate.
-    mutating func isKnown(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool {
+    mutating func recordOrDrop(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool {
         guard let place = seen[identity] else { return false }
         switch place {
         case Seen.settled: break

@@ -262,7 +262,7 @@ actor ShardRunner {
         if error as? JournalError == .foreign, context.table?.shards[index].sequence == 0 {
             context.fail(.configuration("shard \(index): \(error)"))
         }
-        // A node that is no longer to have the shard has cancelled its own replay.
+        // If the shard was assigned elsewhere meanwhile, this node has cancelled its own replay.
         guard wasOwner || wasFollower else {
             retryAt = LoopInstant.now().advanced(byMs: 1_000)
             return

@@ -121,7 +121,7 @@ private actor ArchiveSpool {
         self.context = context
         self.events = events
         pages = ArchiveQueue(isCompressed: uploader.destination.compression == .gzip)
-        options.staysCached = true
+        options.keepsPageCache = true
     }
 
     deinit { thread.stop() }

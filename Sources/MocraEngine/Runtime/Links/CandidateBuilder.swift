@@ -150,7 +150,7 @@ final class CandidateBuilder: Sendable {
             } else if staysBytes, verdict.refusal == .filter {
                 excluded.append(link, at: index, of: links.count)
             } else if isBaseFiltered,
-                seen.isKnown(identity, depth: source.depth, isRefused: verdict.refusal != nil)
+                seen.recordOrDrop(identity, depth: source.depth, isRefused: verdict.refusal != nil)
             {
                 result.known += 1
             } else {
@@ -191,7 +191,7 @@ final class CandidateBuilder: Sendable {
         }
         if isOutbound { result.outbound.append(url) }
         if let identity, mayBeDropped, isFiltered(url),
-            seen.isKnown(identity, depth: depth, isRefused: verdict.refusal != nil)
+            seen.recordOrDrop(identity, depth: depth, isRefused: verdict.refusal != nil)
         {
             result.known += 1
         } else {

@@ -47,7 +47,7 @@ final class OutsideLinks {
         else { return .isAdmittedNow }
         // The same link from another address is still a vote.
         let vote = URLFingerprint(high: identity.high ^ (source.voter | 1), low: identity.low ^ source.voter)
-        if seen.isKnown(vote, depth: depth, isRefused: refusal != nil) { return .isDuplicate }
+        if seen.recordOrDrop(vote, depth: depth, isRefused: refusal != nil) { return .isDuplicate }
         let shard = shards.flatMap { $0.shard(ofHostKey: key) == $0.own ? nil : $0.shard(ofHostKey: key) }
         guard shortcuts.letsLinkWait(refusal: refusal, isRemote: shard != nil, intake) else {
             return .isAdmittedNow

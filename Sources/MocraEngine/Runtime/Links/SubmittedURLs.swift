@@ -2,9 +2,9 @@ import MocraFastPath
 
 /// Tells a `CandidateBuilder` which URLs it can drop as duplicates.
 protocol SeenFilter {
-    /// Whether the URL was found before, and this link changes nothing: it is no shorter path that matters,
-    /// and the rules do not accept it where they refused the earlier one.
-    mutating func isKnown(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool
+    /// Records a link, or returns true to drop it. A link is dropped if its URL was found before, unless it
+    /// is a shorter path that matters, or the rules accept it where they refused the earlier one.
+    mutating func recordOrDrop(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool
 }
 
 extension FrontierMachine: SeenFilter {}
@@ -23,7 +23,7 @@ struct SubmittedURLs: SeenFilter {
     mutating func setBudget(_ urls: Int) { cache.bytesMax = urls * RunContext.heldBytes / 32 }
 
     /// Records the URL at once: the store commits a lane's pages in order, so later ones may drop it.
-    mutating func isKnown(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool {
+    mutating func recordOrDrop(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool {
         // A refused link has a key of its own, so a wider scope or other patterns need not clear the cache.
         let key = isRefused ? URLFingerprint(high: ~identity.high, low: identity.low) : identity
         guard let knownDepth = cache.record(key, depth: depth) else { return false }
@@ -37,7 +37,7 @@ struct ListedURLs: SeenFilter {
     /// `Int.max` for a refused URL.
     private var depths: [URLFingerprint: Int] = [:]
 
-    mutating func isKnown(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool {
+    mutating func recordOrDrop(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool {
         let depth = isRefused ? .max : depth
         if let known = depths[identity], known <= depth { return true }
         depths[identity] = depth

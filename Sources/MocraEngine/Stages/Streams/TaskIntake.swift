@@ -133,7 +133,7 @@ struct TaskIntake: Sendable {
 }
 
 private struct NothingSeen: SeenFilter {
-    func isKnown(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool { false }
+    func recordOrDrop(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool { false }
 }
 
 extension CrawlWarning {
