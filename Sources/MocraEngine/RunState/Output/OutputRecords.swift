@@ -136,7 +136,7 @@ extension CrawlWarning {
         let option: String = ofPasses ? "--write-unchanged" : "--fresh"
         return CrawlWarning(
             code: "output_directory_lost", subject: place,
-            cause: "the files from before this start are all gone, and are not written again",
+            cause: "the earlier files are all gone, and are not written again",
             remedy: "unless you have moved them on purpose, restore them or crawl again with \(option)")
     }
 }
