@@ -17,6 +17,7 @@ extension Engine {
 
     /// In the order of `RunProgress.sinks`.
     package var itemSinkNames: [String] { routing.names.map { $0 ?? "unnamed" } }
+    package var archiveNames: [String] { routing.archiveNames }
 
     private func add(_ sink: any Sink, name: String?) throws(EngineError) {
         try add(sink) { routing throws(EngineError) in

@@ -1,7 +1,9 @@
 import MocraFastPath
+import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraStore
 
 @Suite struct OutputBudgetTests {
     private let budget = OutputBudget(bytesMax: 1_000_000)
@@ -56,6 +58,61 @@ import Testing
         #expect(account.isFull == isShared)
         line.committed(at: .now())
         #expect(!account.isFull)
+    }
+
+    @Test(arguments: [false, true])
+    func `a paged backlog stays within the budget, and precedes new items`(isPaged: Bool) async throws {
+        struct Recorder: Sink {
+            let name = "recorder"
+            let seen = Locked<[UInt8]>([])
+            let wasFull = Locked(false)
+            let account: OutputBudget.Account
+
+            func write(_ items: ItemBatch) async throws(SinkError) {
+                seen.update { $0.append(items.lines[0]) }
+                if account.isFull { wasFull.set(true) }
+            }
+
+            func commit() async throws(SinkError) -> UInt64? { 0 }
+            func close() async throws(SinkError) {}
+        }
+        func items(_ number: UInt64) -> ItemBatch {
+            ItemBatch(lines: Array(repeating: UInt8(number), count: 50_000) + [10], count: 1)
+        }
+        let (store, sink) = (MemoryStore(), Recorder(account: account(1)))
+        var batch = StoreBatch()
+        for row: UInt64 in 11...110 {
+            batch.put(.outbox, OutboxRow.key(row, nil), OutboxRow.value(items(row)))
+        }
+        try store.write(batch, durably: false)
+        let writer = StoreWriter(store, syncMode: .fsync)
+        let outbox = Outbox(
+            [sink], of: RunIdentifier(high: 0, low: 1), writer: writer,
+            from: .init(sequence: 10, sinks: [sink.name: .init(sequence: 20, position: 0)]), openedAt: 110,
+            names: SinkNames(beside: store, below: nil), memory: sink.account)
+        try outbox.restore(from: store, isPaged: isPaged)
+        #expect(outbox.progress[0].undeliveredItems == 90)
+        outbox.push(111, items(111))
+        outbox.close()
+        await outbox.drain { Issue.record("\($0)") }
+        await writer.stop()
+        #expect(sink.seen.value == Array(21...111))
+        #expect(sink.wasFull.value == !isPaged)
+        #expect(outbox.deliveredSequence == 111)
+        #expect(outbox.progress[0].undeliveredItems == 0)
+        #expect(outbox.progress[0].waitingBytes == 0)
+    }
+
+    @Test func `an archive is idle only while pages wait and none is written`() {
+        var waits = ArchiveWaitMachine()
+        func time(_ ms: Int) -> LoopInstant { LoopInstant(nanoseconds: 0).advanced(byMs: ms) }
+        waits.began(at: time(1_000))
+        waits.began(at: time(2_000))
+        #expect(waits.idleMs(at: time(5_000)) == 4_000)
+        waits.ended(at: time(5_000))
+        #expect(waits.idleMs(at: time(6_000)) == 1_000)
+        waits.ended(at: time(6_000))
+        #expect(waits.idleMs(at: time(900_000)) == 0)
     }
 
     @Test func `a sink is stalled only while items have waited for minutes`() {

@@ -7,12 +7,15 @@ struct SinkRouting: Sendable {
     private(set) var names: [String?] = []
     /// Names that modules may use, although no item goes there: archives and disabled sinks.
     var idleNames: Set<String> = []
+    private(set) var archiveNames: [String] = []
 
     mutating func add(_ name: String?, takesItems: Bool) throws(SinkError) {
         if let name, names.contains(name) {
             throw .refused(place: "the sink \(name)", reason: "another sink already has this name")
         }
-        if takesItems { names.append(name) } else if let name { idleNames.insert(name) }
+        guard !takesItems else { return names.append(name) }
+        archiveNames.append(name ?? "unnamed")
+        if let name { idleNames.insert(name) }
     }
 
     /// Refuses a route to an unknown name, unless no sink has a name.

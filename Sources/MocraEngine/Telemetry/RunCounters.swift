@@ -167,6 +167,8 @@ public struct RunProgress: Sendable, Equatable {
     package var storeRecords = 0
     /// The item sinks of a persistent run, in order.
     package var sinks: [SinkProgress] = []
+    /// Its archives together, since a page waits for all of them. Only `idleMs` is set.
+    package var archives: SinkProgress = SinkProgress()
     /// Queued URLs in memory whose hosts are backing off or blocked.
     package var blocked = 0
     var outOfScope = OutOfScopeHosts()
@@ -204,6 +206,7 @@ public struct RunProgress: Sendable, Equatable {
         parses.merge(other.parses) { $0 + $1 }
         tallies.merge(other.tallies) { $0 + $1 }
         blocked += other.blocked
+        archives.idleMs = max(archives.idleMs, other.archives.idleMs)
         earlierPages += other.earlierPages
         outOfScope.add(other.outOfScope)
         trouble = other.nextMs ?? .max < nextMs ?? .max ? other.trouble ?? trouble : trouble ?? other.trouble

@@ -14,6 +14,7 @@ final class NodePulse: Sendable {
         var account: String
         /// The names of the item sinks. Never a path or a URL, which could contain a run's id or a secret.
         var sinkNames: [String]
+        var archiveNames: [String] = []
         /// The name of the run's job.
         var name: String?
         /// By sink, why it says that its deliveries are failing.
@@ -29,13 +30,21 @@ final class NodePulse: Sendable {
 
         var sinks: [(String, SinkProgress)] { Array(zip(sinkNames, progress.sinks)) }
 
-        /// By sink, why it takes no data. One that reports nothing is noticed by its items' wait.
-        var outputErrors: [String: String] {
-            var errors = reportedErrors
-            for (name, sink) in sinks where sink.isStalled && errors[name] == nil {
-                errors[name] = "sink \(name) has accepted no item for \(HumanText.duration(ms: sink.idleMs))"
+        /// By sink, why it takes no data.
+        var outputErrors: [String: String] { stalls.merging(reportedErrors) { $1 } }
+
+        /// The sinks for which items or pages have waited too long, whatever they report.
+        var stalls: [String: String] {
+            var stalls: [String: String] = [:]
+            for (name, sink) in sinks where sink.isStalled {
+                stalls[name] = "sink \(name) has accepted no item for \(HumanText.duration(ms: sink.idleMs))"
             }
-            return errors
+            for name in archiveNames where progress.archives.isStalled {
+                stalls[name] =
+                    "sink \(archiveNames.joined(separator: " or ")) has accepted no page for "
+                    + HumanText.duration(ms: progress.archives.idleMs)
+            }
+            return stalls
         }
 
         /// What keeps the run from fetching or finishing, if anything.
@@ -184,7 +193,7 @@ final class NodePulse: Sendable {
                 engine: engine,
                 run: Run(
                     modules: record.modules.joined(separator: "+"), account: record.account,
-                    sinkNames: engine.itemSinkNames, name: record.name,
+                    sinkNames: engine.itemSinkNames, archiveNames: engine.archiveNames, name: record.name,
                     reportedErrors: state.outputErrors[record.id] ?? [:], deadLetters: deadLetters),
                 forecast: ForecastMachine(pagesMax: pagesMax, maxTimeMs: nil),
                 counted: isNew ? RunProgress() : state.before[key],
@@ -327,7 +336,7 @@ final class NodePulse: Sendable {
 
             watched.run.forecast = watched.forecast.observed(progress).map { "\($0)" }
             state.runs[id] = watched
-            let stalled = watched.run.sinks.filter(\.1.isStalled).map(\.0)
+            let stalled = Array(watched.run.stalls.keys)
             state.stalledSinks[id] = stalled.isEmpty ? nil : stalled
         }
     }

@@ -8,6 +8,7 @@ import time
 import pytest
 from harness import STEADY_RAFT, Cluster, Lab, site_module, wait_until
 from Jobs.support import Fleet, allow_all
+from serving import Reply
 from sharding import NATS, STOPPED, sharded, wait_balanced
 from Sinks.s3_servers import Gateway, environment, error, require
 from web import Web
@@ -153,7 +154,35 @@ def test_a_stopping_shard_keeps_its_lease_until_a_slow_upload_ends(lab: Lab) -> 
     assert sorted(item["url"] for item in store.items(bucket, "")) == web.urls()
 
 
-def test_an_output_that_accepts_nothing_is_reported_and_stops_no_other_run(lab: Lab) -> None:
+def test_shards_deliver_a_long_backlog_once_after_a_kill(lab: Lab) -> None:
+    gateway, gate = Gateway(lab), threading.Event()
+    lab.callback(gate.set)
+    store, bucket = gateway.store, gateway.store.bucket()
+
+    def page(request):
+        if request.path == "/60":
+            gate.wait()
+        links = "".join(f'<a href="/{number}">link</a>' for number in range(1, 80))
+        return Reply(f"<p>{f'{request.host}{request.path} has words. ' * 1000}</p>{links}")
+
+    port = lab.serve(page).port
+    seeds = [f"http://site{number}.localhost:{port}/" for number in range(4)]
+    config = {"jobs": {"prefixes": [f"s3://{bucket}/"]}}
+    fleet = Fleet(lab, config, size=1, shards=2, store=gateway, raft=None)
+    flags = ["--content", "text", "--concurrency", "1", "-o", f"s3://{bucket}/a.jsonl", "--detach"]
+    node, run = fleet.nodes[0], fleet.submit(*seeds, *flags).stdout.strip()
+    wait_until("the pages before the gate", lambda: node.run(run)["figures"]["items"] >= 200)
+    node.kill()
+    assert not store.keys(bucket)
+    gate.set()
+    node.start().wait_for_run(run, timeout=120)
+    items = store.items(bucket)
+    assert len(items) == len({item["url"] for item in items}) == 4 * 80
+    assert len(json.dumps(items)) > 8 << 20
+
+
+@pytest.mark.parametrize("name, unit", [("a.jsonl", "item"), ("a.warc", "page")])
+def test_an_output_that_accepts_nothing_is_reported_and_stops_no_other_run(lab: Lab, name, unit) -> None:
     gateway, web, end = Gateway(lab), Web(lab, hosts=2, pages=60), threading.Event()
     lab.callback(end.set)
     bucket = gateway.store.bucket()
@@ -167,8 +196,8 @@ def test_an_output_that_accepts_nothing_is_reported_and_stops_no_other_run(lab: 
     prefix = f"s3://{bucket}/?timeout_ms=600000&rotate_bytes=1kB"
     fleet = Fleet(lab, {"jobs": {"prefixes": [prefix]}}, store=gateway)
     node, flags = fleet.nodes[0], [web.url(), *allow_all(web)]
-    run = fleet.submit(*flags, "-o", f"s3://{bucket}/a.jsonl", "--delay", "20", "--detach").stdout.strip()
-    wait_until("the report", lambda: "has accepted no item" in node.cli("runs", run).stdout, timeout=240)
+    run = fleet.submit(*flags, "-o", f"s3://{bucket}/{name}", "--delay", "20", "--detach").stdout.strip()
+    wait_until("the report", lambda: f"has accepted no {unit}" in node.cli("runs", run).stdout, timeout=240)
     assert node.get("/health")["components"]["sinks"]["status"] == "degraded"
     assert 'mocra_sink_up{sink="job-output-1"} 0' in node.get("/metrics")
     assert node.request("GET", "/live").status == 200

@@ -143,7 +143,7 @@ final class Outbox: Sendable {
 
     /// Queues the items of a row whose commit is durable. Call it in commit order. It never waits.
     func push(_ sequence: UInt64, _ items: ItemBatch) {
-        let entry = entry(sequence, items)
+        let entry = Entry(sequence, items, chargedTo: memory)
         let drains = state.withLock { state in
             state.lines.indices.compactMap { index in
                 state.lines[index].add(entry.routed(to: index, by: routing))
@@ -165,20 +165,17 @@ final class Outbox: Sendable {
     }
 
     /// Queues the rows of an earlier process in one step, so that a sink gets the same batches as before.
-    func restore(_ rows: [(sequence: UInt64, items: ItemBatch)]) {
-        let rows = rows.map { entry($0.sequence, $0.items) }
+    ///
+    /// - Parameter isPaged: Leaves them in the store until each sink is ready. A shard's rows stay until
+    ///   their part is uploaded, so they can exceed any budget.
+    func restore(from store: any Store, isPaged: Bool = false) throws(StoreError) {
+        let backlog = OutboxBacklog(
+            store: store, run: run, position: state.withLock { $0.position }, names: names, routing: routing,
+            memory: memory)
+        let pages = try isPaged ? backlog.count() : backlog.load()
         let drains = state.withLock { state in
-            let absent = state.position.sinks.filter { !names.contains($0.key) }.values.map(\.sequence).min()
-            return state.lines.indices.compactMap { index in
-                let known = state.position.sinks[names[index]]?.sequence ?? 0
-                // This sink has passed these rows while they were still routed to one that is gone.
-                for row in rows where row.sequence <= known && row.sequence > absent ?? .max {
-                    guard routing.hasLostItsSinks(row.items) else { continue }
-                    state.lines[index].add(entry(known, row.items).routed(to: index, by: routing))
-                }
-                for row in rows where row.sequence > known {
-                    state.lines[index].add(row.routed(to: index, by: routing))
-                }
+            state.lines.indices.compactMap { index in
+                state.lines[index].restore(pages[index])
                 if (sinks[index] as? SinkShare)?.writesRepeats == true {
                     state.lines[index].mayRepeat = state.lines[index].progress.undeliveredItems > 0
                 }
@@ -186,10 +183,6 @@ final class Outbox: Sendable {
             }
         }
         for drain in drains { drain.resume() }
-    }
-
-    private func entry(_ sequence: UInt64, _ items: ItemBatch) -> Entry {
-        Entry(sequence: sequence, items: items, charge: memory.map { .init(items.lines.count, to: $0) })
     }
 
     /// Whether `waitForRoom` would return at once.
@@ -407,6 +400,9 @@ final class Outbox: Sendable {
                 }
                 return committedAt
             }
+            // Stored rows do not wait for the node's memory, which only a commit frees.
+            let isShort = memory?.isFull == true && state.withLock { $0.lines[index].unread != nil }
+            let bytesMax = min(sink.commitBytes.upperBound, isShort ? OutboxBacklog.pageBytes : .max)
             for var entry in entries {
                 let hasItems = !entry.items.isEmpty
                 if !takesSources, entry.items.source?.page == ItemBatch.Source.changes {
@@ -422,7 +418,7 @@ final class Outbox: Sendable {
                 if hasItems { noteWritten(entry, index) }
                 uncommitted += entry.items.lines.count
                 last = entry.sequence
-                guard uncommitted >= sink.commitBytes.upperBound else { continue }
+                guard uncommitted >= bytesMax else { continue }
                 try await commit(last, index, hasItems: uncommitted > 0)
                 committedAt = .now()
                 (last, uncommitted) = (0, 0)
@@ -501,9 +497,10 @@ final class Outbox: Sendable {
         await pause?.value
     }
 
-    private func takeEntries(_ index: Int) -> [Entry] {
+    private func takeEntries(_ index: Int) async throws(EngineError) -> [Entry] {
+        let page = try await state.withLock { $0.lines[index].unread }?.nextPage()
         let (entries, waiting) = state.withLock { state in
-            let entries = state.lines[index].take()
+            let entries = state.lines[index].take(page)
             return (entries, state.takeWaiting())
         }
         for continuation in waiting { continuation.resume() }
@@ -514,13 +511,13 @@ final class Outbox: Sendable {
     private func waitForEntries(_ index: Int) async -> Bool {
         await withCheckedContinuation { continuation in
             let goesOn = state.withLock { state in
-                if !state.lines[index].entries.isEmpty || state.isClosed { return true }
+                if state.lines[index].hasEntries || state.isClosed { return true }
                 state.lines[index].drain = continuation
                 return false
             }
             if goesOn { continuation.resume() }
         }
-        return state.withLock { !$0.lines[index].entries.isEmpty || !$0.isClosed }
+        return state.withLock { $0.lines[index].hasEntries || !$0.isClosed }
     }
 
     /// Makes the sink's items durable, then stores its position.

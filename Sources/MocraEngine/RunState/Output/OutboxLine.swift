@@ -10,6 +10,12 @@ struct OutboxEntry: Sendable {
 }
 
 extension OutboxEntry {
+    init(_ sequence: UInt64, _ items: ItemBatch, chargedTo memory: OutputBudget.Account?) {
+        self.init(
+            sequence: sequence, items: items,
+            charge: memory.map { OutputBudget.Charge(items.lines.count, to: $0) })
+    }
+
     /// The entry as a sink gets it. It is empty for items that are routed elsewhere: the sink's commit point
     /// must still pass the row, or the row would never be deleted.
     func routed(to index: Int, by routing: SinkRouting) -> OutboxEntry {
@@ -21,6 +27,8 @@ extension OutboxEntry {
 struct OutboxLine {
     /// Other shards on the node write to the sink too.
     let isShared: Bool
+    /// The stored rows that come before `entries`. They count in `progress.waitingBytes`.
+    var unread: OutboxBacklog.Unread?
     var entries: [OutboxEntry] = []
     var progress = SinkProgress()
     var lag: SinkLagMachine = SinkLagMachine()
@@ -45,6 +53,7 @@ struct OutboxLine {
     /// When the sink last took or committed items, or else began to have some waiting.
     var advancedAt: LoopInstant = LoopInstant(nanoseconds: 0)
 
+    var hasEntries: Bool { unread != nil || !entries.isEmpty }
     var isFull: Bool { progress.waitingBytes > SinkProgress.waitingBytesMax || lag.isFull && !hasFailed }
     var hasGatheredEnough: Bool { isShared && progress.waitingBytes >= Outbox.sharedGatherBytes }
 
@@ -57,12 +66,35 @@ struct OutboxLine {
     mutating func fail() {
         hasFailed = true
         uncommitted = []
+        unread = nil
         _ = take()
     }
 
-    mutating func take() -> [OutboxEntry] {
-        defer { (entries, progress.waitingBytes) = ([], 0) }
-        return entries
+    mutating func restore(_ page: OutboxBacklog.Page) {
+        for entry in page.entries { add(entry) }
+        guard let rest = page.rest else { return }
+        advancedAt = .now()
+        progress.undeliveredItems += rest.items
+        lastSequence = max(lastSequence, rest.last)
+        guard !hasFailed else { return }
+        progress.waitingBytes += rest.bytes
+        unread = rest
+    }
+
+    /// - Parameter page: The next page of `unread`. Nil if there are no such rows.
+    mutating func take(_ page: OutboxBacklog.Page? = nil) -> [OutboxEntry] {
+        guard let page else {
+            // Rows may have been restored since the caller looked, and must come first.
+            guard unread == nil else { return [] }
+            defer { (entries, progress.waitingBytes) = ([], 0) }
+            return entries
+        }
+        unread = page.rest
+        for entry in page.entries where !entry.items.isEmpty {
+            lag.queued()
+            progress.waitingBytes -= entry.items.lines.count
+        }
+        return page.entries
     }
 
     /// Empties the entries up to a row that an earlier engine has uploaded.

@@ -85,10 +85,8 @@ package enum StoredOutput {
     ) async throws(EngineError) {
         let names = SinkNames(beside: store, below: nil)
         let opening: RunOpening
-        var rows: [(sequence: UInt64, items: ItemBatch)] = []
         do throws(StoreError) {
             opening = try RunOpening(store, [], newRun: RunIdentifier(high: 0, low: 0), names)
-            try opening.forEachItem { rows.append(($0, $1)) }
         } catch {
             throw .store(error)
         }
@@ -110,7 +108,12 @@ package enum StoredOutput {
         let outbox = Outbox(
             resumed, of: opening.run, writer: writer, from: opening.outbox,
             openedAt: opening.counts.outboxSequence, names: names, routing: routing)
-        outbox.restore(rows)
+        do throws(StoreError) {
+            try outbox.restore(from: store)
+        } catch {
+            await writer.stop()
+            throw .store(error)
+        }
         outbox.close()
         let failure = await drain(outbox)
         await writer.stop()

@@ -8,6 +8,7 @@ final class LaneInspector {
     private let queue: LaneQueue
     private let statistics: LaneStatistics
     private let control: LaneControl
+    private let load: LaneLoad
     private let reachability: Reachability
     private let bottlenecks: BottleneckWatch
 
@@ -16,6 +17,7 @@ final class LaneInspector {
         queue = parts.queue
         statistics = parts.statistics
         control = parts.control
+        load = parts.load
         self.reachability = reachability
         self.bottlenecks = bottlenecks
     }
@@ -29,6 +31,7 @@ final class LaneInspector {
         progress.trouble = queue.frontier.nextTrouble ?? progress.trouble
         progress.outage = reachability.outage
         progress.bottlenecks = bottlenecks.samples
+        progress.archives.idleMs = load.admission.process.archiveWaits.idleMs(at: .now())
         return progress
     }
 

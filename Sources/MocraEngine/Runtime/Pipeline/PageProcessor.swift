@@ -136,7 +136,12 @@ final class PageProcessor {
     private func failureOfWrites(_ attempt: Attempt) async -> SinkError? {
         let bytes = attempt.record.bytes
         load.admission.process.beginSinkWait(bytes: bytes)
-        defer { load.admission.process.endSinkWait(bytes: bytes, &queue.frontier.workingSet, at: .now()) }
+        load.admission.process.archiveWaits.began(at: .now())
+        defer {
+            let now = LoopInstant.now()
+            load.admission.process.archiveWaits.ended(at: now)
+            load.admission.process.endSinkWait(bytes: bytes, &queue.frontier.workingSet, at: now)
+        }
         for write in exchange(&attempt.writes, with: []) {
             if let error = await write() { return error }
         }

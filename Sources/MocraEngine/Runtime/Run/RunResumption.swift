@@ -35,10 +35,8 @@ struct RunResumption: Sendable {
         for (index, module) in context.modules.enumerated() where !module.nodes.isEmpty {
             context.seeds.addStartOrigins(try state.frontier.origins(module: index), module: index)
         }
-        var items: [(sequence: UInt64, items: ItemBatch)] = []
-        try opening.forEachItem { items.append(($0, $1)) }
         if context.lifeCycle.isReplicated { try context.durable?.outbox.marks.load(from: opening.store) }
-        context.durable?.outbox.restore(items)
+        try context.durable?.outbox.restore(from: opening.store, isPaged: context.lifeCycle.isReplicated)
         let held = try state.frontier.held().get()
         let undecidable = held.values.count { !state.frontier.modules.isRegistered($0.task.node) }
         context.storage.suspensions.began(Array(held.values), undecidable: undecidable)
