@@ -64,23 +64,30 @@ package struct JobOutputs: Sendable {
     package init(sinks: [(name: String, sink: ConfiguredSink)]) { self.sinks = sinks }
 }
 
-/// The seeds and block lists that a job has gained since its engine began.
+/// The seeds, block lists and URL patterns that a job has gained since its engine began.
 package struct JobAdditions: Sendable {
     package var seeds: [(file: SeedFile, index: SeedIndex)] = []
     /// By the name of their files.
     package var blockLists: [String: BlockList] = [:]
+    /// Nil if they have never changed.
+    package var patterns: JobPatterns?
 
     package init() {}
 }
 
 extension Engine {
-    /// Extends the run's scope by the seeds' hosts, and applies the block lists. It queues no seed. False
-    /// unless the run is crawling.
+    /// Extends the run's scope by the seeds' hosts, and applies the block lists and patterns. It queues no
+    /// seed. False unless the run is crawling.
     package func apply(_ additions: JobAdditions) async -> Bool {
         await withRun { run -> Bool? in
             let context = run.context
             guard context.coordinator.stopCause == nil, !context.coordinator.hasEnded else { return false }
             context.blockLists.setAdded(Array(additions.blockLists.values), for: run.lanes)
+            if let patterns = additions.patterns, context.plan.filter.replace(with: patterns) {
+                // A later engine must check the excluded URLs again, even if it has the same settings.
+                context.storage.putMeta(DeferredURLs.Reason.excluded.checkKey, [], host: "")
+                for lane in run.lanes { lane.post(.patternsChanged) }
+            }
             return additions.seeds.isEmpty
                 || SeedAddition.extendScope(by: additions.seeds.map(\.index), context)
         } ?? false
@@ -118,8 +125,7 @@ package protocol JobCompiler: Sendable {
     /// Whether a running engine can take all that differs from an earlier job.
     func isAddition(_ job: StoredJob, to earlier: StoredJob) -> Bool
 
-    /// Puts the job's added exclusions in force for this node's engines, and reads its other additions. It
-    /// blocks.
+    /// Reads what the job has gained. It blocks.
     ///
     /// - Parameter known: An earlier result, whose lists are not read again.
     func additions(of job: StoredJob, since base: StoredJob, reusing known: JobAdditions, in place: JobPlace)

@@ -10,8 +10,6 @@ package struct CrawlJobCompiler: JobCompiler {
         var version: Int = 1
         var plan: CrawlPlan
         var maxTime: String?
-        /// Those patterns of `plan.exclude` that engines read from a file, so that they can change.
-        var addedExclusions: [String]?
 
         init(_ job: CrawlJob) {
             plan = job.plan
@@ -63,8 +61,7 @@ package struct CrawlJobCompiler: JobCompiler {
     package func settings(of job: StoredJob, in place: JobPlace) -> (EngineConfiguration, maxTimeMs: Int?) {
         // No engine starts for a job that does not decode, because `register` throws.
         guard let stored = try? Stored(job) else { return (place.configuration, nil) }
-        var configuration = Self.configuration(of: stored.planWithoutAddedExclusions(in: place), in: place)
-        if let path = stored.exclusionsPath(in: place) { configuration.frontier.excludeLists.append(path) }
+        let configuration = Self.configuration(of: stored.plan, in: place)
         // `accept` has checked the time.
         return (configuration, try? CrawlJob(maxTime: stored.maxTime).maxTimeMs())
     }
@@ -101,9 +98,7 @@ package struct CrawlJobCompiler: JobCompiler {
     }
 
     package func register(_ job: StoredJob, in place: JobPlace, with engine: Engine) throws {
-        let stored = try Stored(job)
-        try stored.writeExclusions(in: place)
-        let plan = try place.resolving(stored.plan)
+        let plan = try place.resolving(try Stored(job).plan)
         let files = try (plan.seedFiles ?? []).map { try SeedFile($0, directory: place.lists) }
         let ranks = try job.files.contains(Self.ranksName) ? Self.readRanks(in: place) : nil
         let movedRanks = try engine.useMovedCrawl(of: job, in: place)
@@ -249,7 +244,7 @@ package struct CrawlJobCompiler: JobCompiler {
             Terminal.printError("\(wider) brings back no URL that the run has skipped")
         }
         var changed = earlier
-        changed.plan = try Stored(job, after: before).encoded()
+        changed.plan = try Stored(job).encoded()
         let seedNames = seedFiles.map(\.fileName)
         let merged = Set((before.plan.seedFiles ?? []).map(\.fileName)).subtracting(seedNames)
         changed.files = earlier.files.filter { !merged.contains($0) }

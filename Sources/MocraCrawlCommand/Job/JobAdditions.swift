@@ -1,9 +1,7 @@
-// What a running job can gain without a restart: seeds, block lists and exclusions.
+// What a running job can gain without a restart: seeds, block lists and URL patterns.
 
-internal import Foundation
 package import MocraEngine
 internal import MocraFastPath
-internal import Synchronization
 
 extension CrawlJobCompiler {
     package func isAddition(_ job: StoredJob, to earlier: StoredJob) -> Bool {
@@ -16,25 +14,33 @@ extension CrawlJobCompiler {
             rest.bareStarts = old.plan.bareStarts
             rest.seedFiles = old.plan.seedFiles
         }
-        if new.fixedExclusions == old.fixedExclusions { rest.exclude = old.plan.exclude }
+        // A recrawl must know from its start that its scope is another than the last pass's.
+        if new.plan.changes == nil {
+            rest.include = old.plan.include
+            rest.exclude = old.plan.exclude
+            rest.includeLists = old.plan.includeLists
+            rest.excludeLists = old.plan.excludeLists
+        }
         return rest == old.plan && new.maxTime == old.maxTime
     }
 
     package func additions(
         of job: StoredJob, since base: StoredJob, reusing known: JobAdditions, in place: JobPlace
     ) throws -> JobAdditions {
-        let (stored, first) = (try Stored(job), try Stored(base))
-        if stored.addedExclusions != nil || first.addedExclusions != nil {
-            guard stored.exclusionsPath(in: place) != nil else { throw JobRefusal("it has no pattern file") }
-        }
-        try stored.writeExclusions(in: place)
-        let (plan, earlier) = (stored.plan, first.plan)
+        let (plan, earlier) = (try Stored(job).plan, try Stored(base).plan)
+        let first: FrontierConfiguration = settings(of: base, in: place).0.frontier
         var additions = JobAdditions()
+        let node: FrontierConfiguration = place.configuration.frontier
+        let replaced = JobPatterns.Source(first, over: node)
+        let patterns = JobPatterns.Source(settings(of: job, in: place).0.frontier, over: node)
+        additions.patterns =
+            patterns == known.patterns?.source ?? replaced
+            ? known.patterns : try JobPatterns(patterns, replacing: replaced)
         for name in plan.blockLists.orEmpty where !earlier.blockLists.orEmpty.contains(name) {
             additions.blockLists[name] =
                 try known.blockLists[name] ?? BlockList(path: "\(place.lists)/\(name)")
         }
-        let rules = settings(of: base, in: place).0.frontier.canonicalization
+        let rules = first.canonicalization
         func add(_ record: SeedFile.Record, _ open: () throws -> SeedFile) throws {
             if let same = known.seeds.first(where: { $0.file.record == record }) {
                 return additions.seeds.append(same)
@@ -55,52 +61,6 @@ extension CrawlJobCompiler {
             try add(record) { try SeedFile(record, directory: place.lists) }
         }
         return additions
-    }
-}
-
-extension CrawlJobCompiler.Stored {
-    /// Several engines of a node may write the same file.
-    private static let writing: Mutex<Void> = Mutex(())
-
-    /// The changed job. Its new exclusions can reach a running engine if it keeps those that the engine has
-    /// in its settings.
-    init(_ job: CrawlJob, after earlier: Self) {
-        self.init(job)
-        let fixed = earlier.fixedExclusions
-        let added = plan.exclude.words.filter { !fixed.contains($0) }
-        // In a file, such a pattern would be a comment.
-        guard fixed.isSubset(of: plan.exclude.words), !added.contains(where: { $0.hasPrefix("#") }) else {
-            return
-        }
-        addedExclusions.orEmpty = added
-    }
-
-    fileprivate var fixedExclusions: Set<String> {
-        Set(plan.exclude.words).subtracting(addedExclusions.orEmpty)
-    }
-
-    /// The pattern file that the job's engines watch. Each node writes its own. A list has no links to
-    /// exclude, and a setting cannot name a path with white space.
-    func exclusionsPath(in place: JobPlace) -> String? {
-        plan.isList == true || place.lists.contains(where: \.isWhitespace) ? nil : "\(place.lists)/exclude"
-    }
-
-    func planWithoutAddedExclusions(in place: JobPlace) -> CrawlPlan {
-        guard let addedExclusions, exclusionsPath(in: place) != nil else { return plan }
-        var rest = plan
-        rest.exclude.words = plan.exclude.words.filter { !addedExclusions.contains($0) }
-        return rest
-    }
-
-    func writeExclusions(in place: JobPlace) throws {
-        guard let path = exclusionsPath(in: place) else { return }
-        let lines = ["# The patterns of --exclude that were added to the job."] + addedExclusions.orEmpty
-        let bytes = Array(lines.map { $0 + "\n" }.joined().utf8)
-        try Self.writing.withLock { _ in
-            guard try SmallFile.load(path) != bytes else { return }
-            try StoreDirectory(place.lists).make()
-            try DurableFile.save(path, bytes)
-        }
     }
 }
 

@@ -60,7 +60,8 @@ final class URLFilter: Sendable {
     private let excludeLists: WatchedLists<PatternList>?
     /// The patterns without those of the files.
     private let own: Patterns?
-    private let latest: Mutex<(version: Int, patterns: Patterns?)> = Mutex((-1, nil))
+    private let latest: Mutex<(version: Int, job: JobPatterns?, patterns: Patterns?)> = Mutex((-1, nil, nil))
+    private let hasJobPatterns: Atomic<Bool> = Atomic(false)
 
     /// Opens the files of `frontier.include_lists` and `frontier.exclude_lists`. The other patterns must have
     /// passed the configuration's validation.
@@ -74,7 +75,7 @@ final class URLFilter: Sendable {
 
     var isEmpty: Bool { own == nil && !hasLists }
 
-    /// Whether its patterns can change during the run.
+    /// Whether it has files, which can change during the run.
     var hasLists: Bool { includeLists != nil || excludeLists != nil }
 
     var lists: [WatchedLists<PatternList>] { [includeLists, excludeLists].compactMap(\.self) }
@@ -82,17 +83,37 @@ final class URLFilter: Sendable {
     /// It grows with each change of a file.
     var version: Int { (includeLists?.version ?? 0) + (excludeLists?.version ?? 0) }
 
+    /// Whether `replace` has changed its patterns.
+    var isReplaced: Bool { hasJobPatterns.load(ordering: .acquiring) }
+
+    /// What `replace` has got last.
+    var jobPatterns: JobPatterns? { latest.withLock { $0.job } }
+
     /// Nil if there is none. With files this takes a lock, so call it once for all links of a page.
     var current: Patterns? {
-        guard hasLists else { return own }
+        guard hasLists || isReplaced else { return own }
         return latest.withLock { latest in
             if case let version = version, version != latest.version {
+                let job = latest.job
+                func files(_ lists: WatchedLists<PatternList>?) -> [URLPatterns] {
+                    lists?.current(except: job?.replacedPaths ?? []).map(\.patterns) ?? []
+                }
                 latest.version = version
                 latest.patterns = Patterns(
-                    include: [include] + (includeLists?.current ?? []).map(\.patterns),
-                    exclude: [exclude] + (excludeLists?.current ?? []).map(\.patterns))
+                    include: (job?.include ?? [include]) + files(includeLists),
+                    exclude: (job?.exclude ?? [exclude]) + files(excludeLists))
             }
             return latest.patterns
+        }
+    }
+
+    /// Replaces all patterns, except those of the node's files. Returns false if it has these already.
+    func replace(with job: JobPatterns) -> Bool {
+        latest.withLock { latest in
+            guard exchange(&latest.job, with: job) !== job else { return false }
+            latest.version = -1
+            hasJobPatterns.store(true, ordering: .releasing)
+            return true
         }
     }
 

@@ -73,7 +73,11 @@ final class WatchedLists<List: WatchedList>: Sendable {
         self.files = Mutex(files)
     }
 
-    var current: [List] { files.withLock { $0.flatMap { [$0.list] + $0.held } } }
+    var current: [List] { current(except: []) }
+
+    func current(except paths: [String]) -> [List] {
+        files.withLock { $0.filter { !paths.contains($0.path) }.flatMap { [$0.list] + $0.held } }
+    }
 
     /// The files that have entries in force.
     var filledPaths: [String] {

@@ -15,8 +15,10 @@ struct FrontierPager {
     private let errorWatch: ErrorWatch
     private let politeness: RunPoliteness
     private let ownership: RequestOwnership
-    /// Set if the queue may have URLs from before the current URL patterns.
-    private let exclusions: CandidateBuilder?
+    private let filter: URLFilter
+    private let exclusions: CandidateBuilder
+    /// Whether the queue may have URLs from other URL patterns, even if its job does not change.
+    private let hasUncheckedURLs: Bool
     private var windows: FrontierWindowMachine
     /// What to read next, once no query is in flight.
     private var query = FrontierReader.Query()
@@ -34,10 +36,9 @@ struct FrontierPager {
         errorWatch = context.errorWatch
         politeness = context.politeness
         ownership = context.urlRules.ownership
-        let filter = context.plan.filter
-        exclusions =
-            filter.isEmpty || context.politeness.restartedAt == nil && !filter.hasLists
-            ? nil : CandidateBuilder(context, filtersOnlyLane: nil)
+        filter = context.plan.filter
+        exclusions = CandidateBuilder(context, filtersOnlyLane: nil)
+        hasUncheckedURLs = context.politeness.restartedAt != nil && !filter.isEmpty || filter.hasLists
         windows = FrontierWindowMachine(
             budget: context.limits.bufferedURLsMax, laneCount: context.limits.laneCount)
     }
@@ -212,7 +213,9 @@ struct FrontierPager {
             notBefore = notBefore.map { min($0, LoopInstant.now().advanced(byMs: RetryAfter.waitMsMax)) }
         }
         var candidate = row.candidate
-        candidate.isExcluded = exclusions?.isExcluded(candidate.payload, depth: candidate.depth) ?? false
+        candidate.isExcluded =
+            (hasUncheckedURLs || filter.isReplaced)
+            && exclusions.isExcluded(candidate.payload, depth: candidate.depth)
         // An excluded URL must not cause a request for robots.txt either.
         candidate.obeysRobots = !candidate.isExcluded && politeness.obeysRobots(candidate.payload)
         candidate.isRedirect = candidate.payload.isRedirect

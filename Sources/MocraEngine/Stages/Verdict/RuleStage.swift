@@ -9,7 +9,7 @@ final class RuleStage: Feature, VerdictStage {
 
     private let context: FeatureContext
     private let rules: LinkRules
-    /// The rules of the job, with counts of 0.
+    /// The rules of the job other than its URL patterns, with counts of 0.
     private let declared: [RuleCount]
     /// The keys of the budgets that are set, whose refusals the ledger does not tell apart. Empty for none.
     private let budgets: String
@@ -30,7 +30,6 @@ final class RuleStage: Feature, VerdictStage {
         budgets = limits.filter { $0.1 != nil }.map(\.0).joined(separator: " ")
         let savings: [FileSaving] = context.modules.compactMap { $0.nodes[0].rules?.saving }
         let all: [(RuleCount.Kind, [String])] = [
-            (.include, settings.include), (.exclude, settings.exclude),
             (.dropParameter, settings.droppedParameters),
             (.limit, settings.maxDepth == nil ? [] : ["max_depth"]),
             (.saveType, savings.flatMap(\.typeRules)),
@@ -62,7 +61,11 @@ final class RuleStage: Feature, VerdictStage {
     }
 
     func report(to progress: inout RunProgress) {
-        progress.counters.rules.add(contentsOf: declared)
+        let settings = context.plan.configuration.frontier
+        let changed: JobPatterns.Source? = rules.filter.jobPatterns?.source
+        let include = (changed?.include ?? settings.include).map { RuleCount(kind: .include, rule: $0) }
+        let exclude = (changed?.exclude ?? settings.exclude).map { RuleCount(kind: .exclude, rule: $0) }
+        progress.counters.rules.add(contentsOf: include + exclude + declared)
         if context.plan.movedCrawl != nil { progress.counters.rules.add(.uncounted) }
         guard !budgets.isEmpty else { return }
         let refused: Int = progress.skips[.budget] ?? 0
