@@ -33,6 +33,11 @@ package enum Bottleneck: UInt8, Sendable, CaseIterable {
     /// One line with the remedy.
     package var advice: String { "limited by \(texts.name): \(texts.remedy)" }
 
+    /// The same for a run on a node, which sets a lower bound for a job's delay.
+    package var nodeAdvice: String {
+        self == .politeness ? "\(advice), but not below the node's politeness.delay_ms" : advice
+    }
+
     private var texts: (name: String, remedy: String) {
         let (spread, unchangeable) = ("crawl more hosts at once", "no setting changes that")
         let patience = "--patience sets how long the crawl waits, and --max-time ends it"
@@ -79,11 +84,13 @@ package struct BottleneckHistory: Sendable, Equatable {
     private var samples: Int = 0
     /// The seconds that the lanes have spent under each bottleneck, or under none.
     private var seconds: [Bottleneck?: Int] = [:]
+    private var isOnNode: Bool = false
 
     init() {}
 
-    /// The history of a run in another process.
+    /// The history of a run on a node.
     package init(current: Bottleneck?, main: Bottleneck?) {
+        isOnNode = true
         self.current = current
         samples = Self.samplesMin
         seconds[main] = samples
@@ -96,6 +103,8 @@ package struct BottleneckHistory: Sendable, Equatable {
         else { return nil }
         return Bottleneck.allCases.first { seconds[$0] == most }
     }
+
+    var mainAdvice: String? { isOnNode ? main?.nodeAdvice : main?.advice }
 
     mutating func record(_ bottleneck: Bottleneck?) {
         current = bottleneck

@@ -56,7 +56,7 @@ extension RunSummary {
             "fetches  \(HumanText.count(requests)) (\(HumanText.retries(retries))),"
                 + " \(HumanText.bytes(wireBytes)) received, \(HumanText.count(items, "item"))"
                 + (itemsRefused > 0 ? " (\(HumanText.count(itemsRefused)) refused)" : ""))
-        if let bottleneck = progress.bottlenecks.main { lines.append("speed    \(bottleneck.advice)") }
+        if let advice = progress.bottlenecks.mainAdvice { lines.append("speed    \(advice)") }
         if let changes = progress.changes { lines.append("changes  \(changes.text)") }
         if progress.counters.rendered > 0 {
             lines.append("rendered \(HumanText.count(progress.counters.rendered, "page"))")

@@ -11,6 +11,8 @@ import Synchronization
 actor ShardHost {
     /// How long a stopping node waits for others to take its shards. The files in deploy/ kill it after 40 s.
     private static let handoverMs: Int = 30_000
+    /// The same once the broker has gone silent, without which no successor can catch up.
+    private static let cutOffHandoverMs: Int = 2_000
     private static let cleanupMs: Int = 600_000
     /// How often the journals' lengths go to the control state.
     private static let progressMs: Int = 2_000
@@ -55,9 +57,12 @@ actor ShardHost {
     /// Waits until other nodes have taken this node's shards, as long as any can. The node must have stopped
     /// accepting runs.
     func handOver() async {
-        let deadline = LoopInstant.now().advanced(byMs: Self.handoverMs)
+        var deadline = LoopInstant.now().advanced(byMs: Self.handoverMs)
         while .now() < deadline, context.lease.isValid, let member = context.client.raft.status.memberID {
             preconditionIsolated()
+            if context.probe.isCutOff {
+                deadline = min(deadline, LoopInstant.now().advanced(byMs: Self.cutOffHandoverMs))
+            }
             let isLeaving = context.client.replica.read { $0.nodes[member]?.acceptsRuns == false }
             let isWaiting = context.table?.shards.contains {
                 $0.owner == member && (!isLeaving || $0.successor != nil)

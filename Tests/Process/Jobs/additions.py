@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 import threading
+import time
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ from harness import KEY, STEADY_RAFT, Skip, merged, wait_until
 from Jobs.steering import ALL_PLACES, PLACES, start
 from Jobs.support import ACME_KEY, JOBS_KEY, RIVAL_KEY, Fleet, summary
 from serving import Reply
+from sharding import NATS, STOPPED
 
 ENDLESS = {"frontier": {"trap_guard": False}}
 
@@ -89,6 +91,58 @@ def test_seeds_blocks_and_exclusions_reach_a_job_without_a_restart(lab, place):
     ended = node.wait_for_run(run)
     assert ended["starts"] == 1 and "block_lists_differ" not in str(ended["figures"].get("warnings"))
     assert len(sites.seen) == len(set(sites.seen)) == len(fleet.rows(run))
+
+
+@pytest.mark.parametrize("place", ["node", pytest.param("shards", marks=pytest.mark.variants)])
+def test_pattern_files_and_includes_replace_a_jobs_own_without_a_restart(lab, place):
+    def patterns(name, text):
+        (lab.directory / name).write_text(text + "\n")
+        return lab.directory / name
+
+    config = merged(ENDLESS, {"frontier": {"exclude_lists": [patterns("node.txt", "/missing")]}})
+    sites, fleet = Sites(lab), Fleet(lab, config, **PLACES[place])
+    seeds = [sites.url(f"endless{number}") for number in range(4)]
+    run = start(fleet, *seeds, "--delay", "50", "--exclude-from", patterns("job.txt", "/page"))
+    sites.wait_for_more("endless1")
+    start(fleet, "--attach", run, "--exclude-from", patterns("job.txt", "endless1"))
+    sites.wait_for_silence("endless1", beside="endless0")
+    wait_until("a link that the first file refused", lambda: ("endless0", "/page") in sites.seen)
+    start(fleet, "--attach", run, "--include", "endless[012]")
+    sites.wait_for_silence("endless3", beside="endless0")
+    start(fleet, "--attach", run, "--include", "endless0", "--include-from", patterns("in.txt", "endless1"))
+    sites.wait_for_silence("endless2", beside="endless0")
+    start(fleet, "--attach", run, "--exclude-from", patterns("job.txt", "# none"))
+    # Its URL was queued when the pattern came, and has waited since.
+    sites.wait_for_more("endless1")
+    refused = fleet.submit("--attach", run, "--exclude-from", patterns("job.txt", "("), "--detach")
+    assert refused.returncode != 0 and "line 1" in refused.stderr
+    assert fleet.nodes[0].run(run)["starts"] == 1
+    assert not any(path == "/missing" for _, path in sites.seen)
+
+
+def test_a_job_is_not_advised_a_delay_that_its_node_refuses(lab):
+    sites, fleet = Sites(lab), Fleet(lab, merged(ENDLESS, {"politeness": {"delay_ms": 300}}))
+    run, node = start(fleet, sites.url("endless")), fleet.nodes[0]
+    advice = "but not below the node's politeness.delay_ms"
+    wait_until("the advice", lambda: advice in node.run(run).get("limit_advice", ""))
+    sites.wait_for_more("endless", 15)
+    node.cli("runs", run, "--stop")
+    assert advice in fleet.submit("--attach", run).stderr
+
+
+@pytest.mark.slow
+@pytest.mark.cluster
+def test_a_stopping_node_does_not_wait_for_successors_without_a_broker(lab):
+    broker, sites = NATS(lab), Sites(lab)
+    raft = {"raft": {"election_timeout_ms": 2000, "lease_ms": 10_000}}
+    fleet = Fleet(lab, ENDLESS, size=3, shards=6, broker=broker, raft=raft)
+    start(fleet, *(sites.url(f"endless{number}") for number in range(12)), "--delay", "200")
+    sites.wait_for_more("endless0")
+    broker.process.terminate()
+    broker.process.wait()
+    began = time.monotonic()
+    assert fleet.nodes[1].stop() == STOPPED
+    assert time.monotonic() - began < 28, "the wait for a handover ends after 30 s"
 
 
 @pytest.mark.variants

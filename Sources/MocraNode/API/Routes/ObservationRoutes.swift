@@ -47,7 +47,7 @@ struct ObservationRoutes: RouteGroup {
             waitsFor = figures.activity?.fault
             let bottleneck = Bottleneck(named: figures.activity?.bottleneck)
             limitedBy = bottleneck?.key
-            limitAdvice = bottleneck?.advice
+            limitAdvice = bottleneck?.nodeAdvice
             ledger = figures.ledger
             changes = figures.changes
         }

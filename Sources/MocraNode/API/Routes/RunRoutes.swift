@@ -36,7 +36,7 @@ struct RunRoutes: RouteGroup {
             try container.encodeIfPresent(forecast, forKey: .forecast)
             try container.encodeIfPresent(self.record.name, forKey: .name)
             let bottleneck = Bottleneck(named: record.figures.activity?.bottleneck)
-            try container.encodeIfPresent(bottleneck?.advice, forKey: .limitAdvice)
+            try container.encodeIfPresent(bottleneck?.nodeAdvice, forKey: .limitAdvice)
         }
 
         private enum Keys: CodingKey {
