@@ -21,7 +21,11 @@ final class RunSeeds: Sendable {
     init(_ modules: [CompiledModule]) {
         indexes = modules.map(\.taskRules.streamedSeeds?.index)
         state = Mutex(State(origins: Array(repeating: [], count: modules.count)))
-        for (index, module) in modules.enumerated() { addStartOrigins(module.trustedOrigins, module: index) }
+        for (index, module) in modules.enumerated() {
+            // A seed that was added to a running job has been queued without a start input.
+            let seeds: [WebURL] = module.isSiteCrawl ? module.taskRules.seeds?() ?? [] : []
+            addStartOrigins(module.trustedOrigins.union(seeds.lazy.map(\.origin)), module: index)
+        }
     }
 
     func addStartOrigins(_ origins: Set<String>, module: Int) {
