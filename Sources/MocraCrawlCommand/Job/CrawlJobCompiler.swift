@@ -228,8 +228,11 @@ package struct CrawlJobCompiler: JobCompiler {
         try Self.copyLists(of: &changes.plan, sources, suffix: "-\(UInt32.random(in: 0 ... .max))")
         let seedFiles = try JobSeedFiles(directory: place.lists)
             .adding(&list, of: &changes.plan, to: before.plan)
-        if place.keepsPatterns {
-            changes.plan.exclude.words = before.plan.exclude.words.adding(changes.plan.exclude.words)
+        if place.keepsPatterns, !changes.plan.exclude.words.isEmpty {
+            // They may also have come from a `--set`, which the flag overrides.
+            let all = Self.configuration(of: before.plan, in: place).frontier.exclude
+            let node = Set(place.configuration.frontier.exclude).subtracting(before.plan.exclude.words)
+            changes.plan.exclude.words = all.filter { !node.contains($0) }.adding(changes.plan.exclude.words)
         }
         var job = changes.merged(over: CrawlJob(plan: before.plan))
         if place.keepsTimeLimit { job.maxTime = job.maxTime ?? before.maxTime }

@@ -56,21 +56,21 @@ final class RunIndex: Sendable {
         return await recentRuns(in: accounts).map(\.id)
     }
 
-    /// The ids of these accounts' runs that have this name. Without any, those that begin with the text.
+    /// The ids of these accounts' runs that have this name, or begin with the text.
     func ids(selectedBy text: String, in accounts: AccountScope) async throws(NodeError) -> [String] {
         let prefix = text.lowercased()
         guard client == nil else {
-            let runs = await recentRuns(in: accounts)
-            let named = runs.filter { $0.name == text }
-            return (named.isEmpty ? runs.filter { $0.id.hasPrefix(prefix) } : named).map(\.id)
+            return await recentRuns(in: accounts).filter { $0.name == text || $0.id.hasPrefix(prefix) }
+                .map(\.id)
         }
         // A node may retain millions of runs, so the archive's indexes narrow both searches.
-        let jobs = try await manager.allRuns(RunQuery(module: NodeJob.moduleName, accounts: accounts))
-        if case let named = jobs.filter({ $0.name == text }), !named.isEmpty { return named.map(\.id) }
-        guard prefix.allSatisfy({ $0.isHexDigit || $0 == "-" }), prefix.utf8.count < 36 else { return [] }
+        let named: [String] = try await manager.allRuns(
+            RunQuery(module: NodeJob.moduleName, accounts: accounts)
+        ).filter { $0.name == text }.map(\.id)
+        guard prefix.allSatisfy({ $0.isHexDigit || $0 == "-" }), prefix.utf8.count < 36 else { return named }
         let last = prefix + "ffffffff-ffff-ffff-ffff-ffffffffffff".dropFirst(prefix.count)
-        return try await manager.runs(RunQuery(before: last, accounts: accounts), limit: 2).map(\.id)
-            .filter { $0.hasPrefix(prefix) }
+        let earlier = try await manager.runs(RunQuery(before: last, accounts: accounts), limit: 2).map(\.id)
+        return named + earlier.filter { $0.hasPrefix(prefix) && !named.contains($0) }
     }
 
     /// The runs of these accounts that are not archived, in no particular order. A cluster archives none.

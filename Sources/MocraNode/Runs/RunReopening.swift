@@ -36,8 +36,9 @@ extension RunRecord {
         return record
     }
 
-    /// Whether retention must leave the run alone.
-    var isKept: Bool { state == .stopped && isStopped == true }
+    /// Whether an operator's stop holds, and retention must leave the run alone. The run may have reached a
+    /// limit or its end while it was stopping.
+    var isKept: Bool { state.isOver && isStopped == true }
 
     /// The record of a queued run that an operator has stopped.
     func stopped(at now: WallClockInstant) -> RunRecord {
@@ -55,7 +56,7 @@ extension RunRecord {
         isCancelling = nil
         usedMs = nil
         figures.activity = nil
-        if state != .stopped { isStopped = nil }
+        if state == .cancelled || state == .suspended { isStopped = nil }
     }
 
     func checkStoppable() throws(NodeError) {

@@ -100,6 +100,7 @@ struct ShardedRun {
         record.addVerdict()
         record.isCancelled = nil
         record.isInPostProcess = nil
+        if context.client.replica.read({ $0.runs[id]?.isStopping }) == true { record.isStopped = true }
         record.markEnded(at: .now())
         guard await insist(on: ControlRun.Phase(end.state)) else { return }
         guard context.client.replica.read({ $0.runs[id]?.isUnfinished }) != true else { return }

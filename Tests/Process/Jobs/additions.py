@@ -24,12 +24,15 @@ class Sites:
 
     def __init__(self, lab):
         self.seen, self.failing, self.gate = [], set(), threading.Event()
+        self.with_token = []
         self.port = lab.serve(self.respond).port
         lab.callback(self.gate.set)
 
     def respond(self, request):
         name = request.host.partition(".")[0]
         self.seen.append((name, request.path))
+        if "Token" in request.headers:
+            self.with_token.append((name, request.path))
         if name == "slow" and request.path == "/":
             self.gate.wait()
         if request.path == "/robots.txt" or request.path == "/missing":
@@ -118,6 +121,49 @@ def test_pattern_files_and_includes_replace_a_jobs_own_without_a_restart(lab, pl
     assert refused.returncode != 0 and "line 1" in refused.stderr
     assert fleet.nodes[0].run(run)["starts"] == 1
     assert not any(path == "/missing" for _, path in sites.seen)
+
+
+def test_added_seeds_get_the_jobs_headers_in_shards_that_had_no_work(lab):
+    sites, fleet = Sites(lab), Fleet(lab, ENDLESS, size=1, shards=8)
+    run = start(fleet, sites.url("endless"), "--delay", "50", "-H", "Token: hush")
+    sites.wait_for_more("endless")
+    names = [f"new{number}" for number in range(12)]
+    change(fleet, run, {"urls": [sites.url(name) for name in names]})
+    wait_until("the new sites' links", lambda: {(name, "/page") for name in names} <= set(sites.seen))
+    fleet.nodes[0].cli("runs", run, "--stop")
+    assert sorted(sites.with_token) == sorted(sites.seen)
+
+
+def test_an_added_exclusion_keeps_those_of_a_setting(lab):
+    sites, fleet = Sites(lab), Fleet(lab, merged(ENDLESS, {"frontier": {"exclude": ["/own/"]}}))
+    run = start(fleet, sites.url("endless"), "--delay", "50", "--set", "frontier.exclude=/first/")
+    change(fleet, run, {"exclude": ["/second/"]}, keep_patterns=True)
+    assert fleet.nodes[0].get(f"/jobs/{run}")["exclude"] == ["/first/", "/second/"]
+
+
+@pytest.mark.parametrize("place", ["node", pytest.param("shards", marks=pytest.mark.variants)])
+def test_a_stop_holds_if_the_job_has_just_reached_its_time_limit(lab, place):
+    config = merged(ENDLESS, {"crawler": {"request_max_retries": 0}, "politeness": {"adaptive": False}})
+    sites, fleet = Sites(lab), Fleet(lab, config, **PLACES[place])
+    sites.failing = {("endless", "/page")}
+    run = start(fleet, sites.url("endless"), sites.url("slow"), "--delay", "50", "--max-time", "3s")
+    node = fleet.nodes[0]
+    wait_until("the slow page", lambda: ("slow", "/") in sites.seen)
+
+    def has_reached_the_limit():
+        count = len(sites.seen)
+        time.sleep(1)
+        return len(sites.seen) == count
+
+    wait_until("the limit", has_reached_the_limit)
+    node.post(f"/runs/{run}/stop")
+    if place == "shards":
+        wait_until("the stop", lambda: node.run(run).get("is_stopped"))
+    sites.gate.set()
+    ended = wait_until("the end", lambda: (record := node.run(run))["state"] != "running" and record)
+    assert ended["is_stopped"]
+    assert node.post(f"/runs/{run}/retry-failed")["is_stopped"]
+    assert (node.run(run)["state"], node.run(run)["starts"]) == (ended["state"], 1)
 
 
 def test_a_job_is_not_advised_a_delay_that_its_node_refuses(lab):
@@ -276,6 +322,8 @@ def test_a_unique_name_or_prefix_selects_a_run_among_those_that_the_key_sees(lab
     assert "whole ID" in node.cli("runs", runs[ACME_KEY][:-1], "--delete", check=False).stderr
     done = fleet.submit("--attach", "news/today?", sites.url("b"), "--json", key=ACME_KEY)
     assert summary(done)["pages"] == 6
+    start(fleet, sites.url("c"), "--name", runs[ACME_KEY][:-1])
+    assert call("GET", "/runs/" + runs[ACME_KEY][:-1], KEY).status == 409
 
 
 @pytest.mark.slow
