@@ -28,6 +28,7 @@ final class Run: Sendable {
     private let started: Mutex<(deliveries: Task<EngineError?, Never>?, ticks: Int)?> = Mutex(nil)
     /// The deliveries, once the lanes have ended.
     private let lastDeliveries = Mutex<Task<EngineError?, Never>?>(nil)
+    private let closedAt: Mutex<LoopInstant?> = Mutex(nil)
 
     var lanes: [CrawlLane] { wiring.lanes }
     var context: RunContext { wiring.context }
@@ -38,7 +39,8 @@ final class Run: Sendable {
     var shard: ShardEndpoint? { ShardEndpoint(lanes, context, features) }
     private var reporter: RunReporter {
         RunReporter(
-            lanes: lanes, context: context, features: features, lists: wiring.lists, startedAt: startedAt)
+            lanes: lanes, context: context, features: features, lists: wiring.lists, startedAt: startedAt,
+            closedAt: closedAt.withLock { $0 })
     }
 
     /// The parameters are those of `RunWiring`. On an error the downloader is shut down.
@@ -256,6 +258,7 @@ final class Run: Sendable {
             error = await hold.end(await reporter.progress(), context.modules)
         }
         context.durable?.outbox.close()
+        closedAt.withLock { $0 = .now() }
         return error
     }
 

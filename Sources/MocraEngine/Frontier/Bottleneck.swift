@@ -80,7 +80,7 @@ package struct BottleneckHistory: Sendable, Equatable {
     private static let samplesMin: Int = 3
 
     /// As of the last sample.
-    private(set) var current: Bottleneck?
+    var current: Bottleneck?
     private var samples: Int = 0
     /// The seconds that the lanes have spent under each bottleneck, or under none.
     private var seconds: [Bottleneck?: Int] = [:]

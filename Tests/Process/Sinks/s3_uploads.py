@@ -115,6 +115,25 @@ def test_an_unknown_error_is_temporary_once_the_bucket_has_accepted_a_write(
     assert len(replies) < count and has_all(gateway.store, bucket, bodies)
 
 
+@pytest.mark.parametrize(
+    "reply", [error(401, "Unauthorized"), pytest.param((403, {}, b"no"), marks=pytest.mark.variants)]
+)
+def test_a_refusal_of_the_credentials_ends_a_run_whatever_its_code(lab: Lab, reply: Reply) -> None:
+    gateway, seed = Gateway(lab), lab.origin().url(1, pages=10)
+    gateway.fault = lambda call: reply if call.method == "PUT" else gateway.forward(call)
+    crawl(lab, gateway, seed, "-o", f"s3://{gateway.store.bucket()}/").wait(1, f"status {reply[0]}")
+
+
+@pytest.mark.variants
+def test_the_progress_blames_the_output_while_the_last_upload_waits(lab: Lab) -> None:
+    gateway, seed = Gateway(lab), lab.origin().url(1, pages=10)
+    gateway.fault = lambda call: error(503, "SlowDown") if call.method == "PUT" else gateway.forward(call)
+    running = crawl(lab, gateway, seed, "-o", f"s3://{gateway.store.bucket()}/?retry_max_ms=200")
+    wait_until("the progress line", lambda: "limited by an output" in running.output)
+    gateway.fault = None
+    running.wait()
+
+
 @pytest.mark.variants
 def test_an_unknown_error_ends_a_run_before_its_first_write_and_never_delays_an_optional_one(
     lab: Lab,

@@ -63,7 +63,8 @@ struct AWSError: Error, Sendable {
         isTransient =
             status >= 500 && status != 501 || [307, 408, 429].contains(status)
             || Self.transientCodes.contains(code)
-        isUnknown = !isTransient && ![412, 501].contains(status) && !Self.permanentCodes.contains(code)
+        isUnknown =
+            !isTransient && ![401, 403, 412, 501].contains(status) && !Self.permanentCodes.contains(code)
     }
 
     /// The same error, with `context` at the start of its message.

@@ -2,11 +2,16 @@ import MocraFastPath
 
 /// Adds up a run's lanes, store and sinks: its progress while it is active, and its summary at the end.
 struct RunReporter: Sendable {
+    /// A run that needs longer to end after its last page is waiting for an output.
+    private static let lastDeliveryMs: Int = 5_000
+
     let lanes: [CrawlLane]
     let context: RunContext
     let features: [any Feature]
     let lists: ListWatch?
     let startedAt: LoopInstant
+    /// When its lanes had closed. Nil before that.
+    let closedAt: LoopInstant?
 
     func progress() async -> RunProgress {
         var progress = RunProgress()
@@ -50,6 +55,9 @@ struct RunReporter: Sendable {
         progress.suspended = context.storage.suspensions.waiting
         let rejected = context.storage.suspensions.rejected
         if rejected > 0 { progress.skips[.rejected, default: 0] += rejected }
+        if closedAt?.milliseconds(to: .now()) ?? 0 > Self.lastDeliveryMs {
+            progress.bottlenecks.current = .sink
+        }
         progress.elapsedMs = startedAt.milliseconds(to: .now())
         return progress
     }
