@@ -86,17 +86,18 @@ struct AgedCommand: Benchmark {
         let rows = series.map { row -> [String] in
             [row.name] + columns.map { row.median($0.metric).map(Display.number) ?? "" }
         }
-        return Display.table([["Size"] + columns.map(\.title)] + rows)
+        return Display.table([["Grown to at least"] + columns.map(\.title)] + rows)
     }
 
     private static func plot(_ series: [Series]) -> [String] {
         let costs = series.map { max(1, $0.median(.cpuUsPerPage) ?? 0) }
-        let width = series.map(\.name.count).max() ?? 0
-        let bars = zip(series, costs).map { row, cost -> String in
-            let name = TextTable.right(row.name, width)
+        // A sample's own pages add URLs, so a small state is far larger than its row's name says.
+        let names = series.map { Display.count(Int($0.median(.storedURLs) ?? 0), "URL") }
+        let width = names.map(\.count).max() ?? 0
+        let bars = zip(names, costs).map { name, cost -> String in
             let bar = String(repeating: "█", count: Int(40 * cost / (costs.max() ?? cost)))
-            return "\(name) \(bar) \(Display.fixed(cost / costs[0], digits: 2)) ×"
+            return "\(TextTable.right(name, width)) \(bar) \(Display.fixed(cost / costs[0], digits: 2)) ×"
         }
-        return ["CPU per page:"] + bars
+        return ["CPU per page, against that of the new crawl:"] + bars
     }
 }

@@ -65,11 +65,12 @@ def write_costs(lab: Lab, costs: dict[float, float]) -> str:
 def test_a_crawl_grows_to_each_size_and_its_result_can_be_published(lab: Lab) -> None:
     done = bench(lab, *SHORT, "--urls", "0.01M,1k", "--save", "aged.json", env={"PATH": "/nonexistent"})
     assert [path.name for path in lab.directory.iterdir()] == ["aged.json"]
-    assert re.findall(r"^ *(.+) █* [\d.]+ ×$", done.stdout, re.M) == ["New crawl", "1k URLs", "10k URLs"]
     result = saved(lab, "aged.json")
     new, passed, grown = (
         {name: each["rounds"][0] for name, each in measures(result, index).items()} for index in range(3)
     )
+    labels = re.findall(r"^ *(.+) █* [\d.]+ ×$", done.stdout, re.M)
+    assert labels == [f"{row['stored_urls']:,} URLs" for row in (new, passed, grown)]
     assert 1_000 < new["stored_urls"] < passed["stored_urls"] < 10_000 < grown["stored_urls"] < 14_000
     assert "cpu_us_per_new_url" not in passed, "the first sample had already passed that size"
     assert 16 <= grown["urls_per_page"] <= 107
