@@ -31,7 +31,7 @@ final class LaneInspector {
         progress.trouble = queue.frontier.nextTrouble ?? progress.trouble
         progress.outage = reachability.outage
         progress.bottlenecks = bottlenecks.samples
-        progress.archives.idleMs = load.admission.process.archiveWaits.idleMs(at: .now())
+        progress.archives.idleMs = load.admission.process.writeWaits.idleMs(at: .now())
         return progress
     }
 

@@ -17,7 +17,7 @@ struct ProcessMachine {
     /// The pages that wait for their commit, and those that wait to begin one.
     var commitWaits: Int = 0
     var backlogWaits: Int = 0
-    var archiveWaits: ArchiveWaitMachine = ArchiveWaitMachine()
+    var writeWaits: ArchiveWaitMachine = ArchiveWaitMachine()
     private(set) var sinkWaits: Int = 0
     private var sinkBytes: Int = 0
 

@@ -136,10 +136,10 @@ final class PageProcessor {
     private func failureOfWrites(_ attempt: Attempt) async -> SinkError? {
         let bytes = attempt.record.bytes
         load.admission.process.beginSinkWait(bytes: bytes)
-        load.admission.process.archiveWaits.began(at: .now())
+        load.admission.process.writeWaits.began(at: .now())
         defer {
             let now = LoopInstant.now()
-            load.admission.process.archiveWaits.ended(at: now)
+            load.admission.process.writeWaits.ended(at: now)
             load.admission.process.endSinkWait(bytes: bytes, &queue.frontier.workingSet, at: now)
         }
         for write in exchange(&attempt.writes, with: []) {
