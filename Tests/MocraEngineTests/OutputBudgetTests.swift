@@ -79,7 +79,9 @@ import Testing
         func items(_ number: UInt64) -> ItemBatch {
             ItemBatch(lines: Array(repeating: UInt8(number), count: 50_000) + [10], count: 1)
         }
-        let (store, sink) = (MemoryStore(), Recorder(account: account(1)))
+        // Each of the four disk threads may still hold the page that it has read.
+        let memory = OutputBudget(bytesMax: 4_000_000).account(of: RunIdentifier(high: 0, low: 1))
+        let (store, sink) = (MemoryStore(), Recorder(account: memory))
         var batch = StoreBatch()
         for row: UInt64 in 11...110 {
             batch.put(.outbox, OutboxRow.key(row, nil), OutboxRow.value(items(row)))
