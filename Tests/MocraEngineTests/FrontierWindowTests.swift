@@ -15,6 +15,9 @@ private final class Windows {
 
     var heldCount: Int { machine.heldCount }
     func found(_ key: FrontierKey) -> Bool { machine.found(key) }
+    func foundUrgent(_ key: FrontierKey, mayWait: Bool = true) -> Bool {
+        machine.foundUrgent(key, mayWait: mayWait)
+    }
     func waits(_ key: FrontierKey) -> [FrontierWindowMachine.Reading] { machine.waits(key) }
     func settled(_ key: FrontierKey) -> [FrontierWindowMachine.Reading] { machine.settled(key) }
     func more(_ host: UInt64) -> [FrontierWindowMachine.Reading] { machine.more(host) }
@@ -41,6 +44,43 @@ struct FrontierWindowTests {
         #expect(machine.more(1).isEmpty && machine.heldCount == 9)
         // All URLs are in memory again, so a new URL is buffered too.
         #expect(machine.found(key(19)))
+    }
+
+    @Test func `redirect targets that pile up at a host stay on disk, and are read before its other URLs`() {
+        let machine = Windows(budget: 256)
+        let pages = (1...20 as ClosedRange<UInt64>).map { key($0, depth: 1) }
+        let targets = (101...1_100 as ClosedRange<UInt64>).map { key($0) }
+        var memory = pages.filter(machine.found) + targets.filter { machine.foundUrgent($0) }
+        #expect(memory.count == 32)
+        #expect(machine.found(key(2_000, host: 2)))
+        var disk = targets + pages
+        var fetched: [FrontierKey] = []
+        while let next = memory.min() {
+            memory.removeAll { $0 == next }
+            disk.removeAll { $0 == next }
+            fetched.append(next)
+            var readings = machine.settled(next)
+            while let reading = readings.popLast() {
+                let rows = disk.filter { $0 >= reading.from }
+                let keys = Array(rows.prefix(reading.count))
+                let isNew = machine.read(keys, host: 1, next: rows.dropFirst(reading.count).first)
+                memory += zip(keys, isNew).filter(\.1).map(\.0)
+                readings += machine.more(1)
+            }
+            #expect(memory.count <= 32)
+        }
+        let order: [ArraySlice<FrontierKey>] = [targets[..<16], pages[..<8], targets[16...], pages[8...]]
+        #expect(fetched.elementsEqual(order.joined()))
+    }
+
+    @Test func `the redirect targets of many hosts are bounded together, unlike a session's requests`() {
+        let machine = Windows(budget: 256)
+        for sequence in 1...5_000 as ClosedRange<UInt64> {
+            _ = machine.foundUrgent(key(sequence, host: sequence % 100))
+        }
+        let heldMax: Int = 512 + FrontierWindowMachine.countMin
+        #expect(machine.heldCount <= heldMax)
+        #expect(machine.foundUrgent(key(5_001), mayWait: false))
     }
 
     @Test func `with many URLs in memory, a host's URL buffer grows only as the host is crawled`() {

@@ -55,6 +55,8 @@ struct FrontierWindowMachine: Sendable {
     private static let countMax = 4_096
     /// With more URLs in memory, a window grows only as fast as its host uses it.
     private static let eagerURLsMax: Int = 8_192
+    /// The most redirect targets that a full window takes.
+    private static let targetsMax: Int = 256
     /// Warm hosts that wait for a visit.
     static let standbyMax = 1_024
     /// Hosts in the first read after a handover.
@@ -65,7 +67,8 @@ struct FrontierWindowMachine: Sendable {
 
     /// Refused hosts that have left memory. The caller removes them, and holds them in the store.
     var refused: [(host: UInt64, refusal: HostRefusal)] = []
-    /// The target number of URLs in memory. Memory and reads in flight may exceed it by half.
+    /// The target number of URLs in memory. Memory and reads in flight may exceed it by half, and by as much
+    /// again for redirect targets.
     var budget: Int
     /// The cap for one host. Windows are not shrunk, so it leaves capacity for hosts that are found later.
     private let shareMax: Int
@@ -134,9 +137,9 @@ struct FrontierWindowMachine: Sendable {
     private var canQueueHost: Bool { !cursor.isActive && coldCount < Self.coldMax }
 
     /// Whether memory is too full for more URLs.
-    private var isCrowded: Bool {
-        held.count - waiting.count + awaited >= budget + budget / 2 + Self.countMin
-    }
+    private var isCrowded: Bool { load >= budget + budget / 2 + Self.countMin }
+
+    private var load: Int { held.count - waiting.count + awaited }
 
     /// Records a newly committed URL. Returns whether to load it into memory.
     mutating func found(_ key: FrontierKey) -> Bool {
@@ -157,8 +160,14 @@ struct FrontierWindowMachine: Sendable {
     }
 
     /// As `found`, for a URL that must be its host's next fetch. A full window takes it too.
-    mutating func foundUrgent(_ key: FrontierKey) -> Bool {
-        guard windows[key.host]?.count ?? 0 > 0 else { return found(key) }
+    ///
+    /// - Parameter mayWait: Whether it stays on disk if many such URLs have piled up, as at a paused host.
+    ///   Its key sorts first, so the host's next read returns it.
+    mutating func foundUrgent(_ key: FrontierKey, mayWait: Bool = false) -> Bool {
+        guard let window = windows[key.host], window.count > 0 else { return found(key) }
+        let hasRoom =
+            window.going < window.filled + min(shareMax, Self.targetsMax) && load < 2 * budget + Self.countMin
+        guard hasRoom || !mayWait else { return found(key) }
         guard held.insert(key.sequence).inserted else { return false }
         windows[key.host]?.count += 1
         return true

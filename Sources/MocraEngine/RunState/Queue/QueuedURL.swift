@@ -78,6 +78,14 @@ struct QueuedURL: Sendable {
         return found.priority > 0 && found.subject.payload.request.has(.urgent)
     }
 
+    /// Whether it is urgent only because of a redirect. A session's next request must never be overtaken.
+    var mayWait: Bool {
+        guard case .found(let found) = source, let work = found.subject.payload.request.work else {
+            return true
+        }
+        return (isRedirect || !work.source.isEmpty) && work.traits.isDisjoint(with: [.holdsSession, .login])
+    }
+
     var isSeed: Bool {
         if case .found(let found) = source { found.subject.payload.isStart } else { false }
     }
