@@ -58,7 +58,8 @@ import Testing
         }
     }
 
-    /// A new field fails this test. Give it a value in `randomRow`, or have the move refuse it.
+    /// A new field fails this test. Give it a value in `randomRow`, or have the move refuse it. `source` has
+    /// its own tests.
     @Test func `the only fields that the random requests leave unset are those that do not move`() throws {
         var random = RandomSource(seed: 7)
         let all = fields(of: try randomRow(&random).request)
@@ -71,6 +72,31 @@ import Testing
                 "render",
                 "responseCache", "restart", "session", "source", "timeoutMs",
             ])
+    }
+
+    private func target(redirectedFrom request: Request, atMs: Int64 = 1_000) -> FrontierRow {
+        let page = PendingRequest(request: request, moduleIndex: 0, nodeIndex: 0)
+        var target = row("https://files.example.org/a?signature=1")
+        target.redirectChain = [request.url]
+        target.request.work = RequestWork(.urgent)
+        target.request.work?.source = RedirectSource(page, at: WallClockInstant(milliseconds: atMs)).bytes
+        return target
+    }
+
+    @Test func `a move carries the source of a redirect's target`() throws {
+        let row = target(redirectedFrom: "https://example.org/a")
+        #expect(try moved(row)?.request.work?.source == row.request.work?.source)
+    }
+
+    @Test func `the source of a moved target is checked like any request`() throws {
+        var request: Request = "https://example.org/a"
+        request.maxRetries = 1_000
+        let read = try #require(try moved(target(redirectedFrom: request, atMs: .min)))
+        let source = try #require(RedirectSource(of: read.request, redirectChain: read.redirectChain))
+        #expect(source.row.request.maxRetries == nil)
+        #expect(source.redirectedAt.milliseconds == 0)
+        request.method = "POST"
+        #expect(throws: RowError.self) { try moved(target(redirectedFrom: request)) }
     }
 
     @Test func `a moved request cannot choose its limits or another host`() throws {

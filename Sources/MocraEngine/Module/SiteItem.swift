@@ -20,12 +20,12 @@ struct SiteItem: JSONRepresentable {
         var location: String?
     }
 
-    private let url: String
-    private let redirectChain: [String]
+    private var url: String
+    private var redirectChain: [String]
     private let depth: Int
     private let parent: String?
-    private let answer: Answer?
-    private let failure: FetchFailure?
+    private var answer: Answer?
+    private var failure: FetchFailure?
     private let fetchMs: Int
     private let fetchedAt: WallClockInstant
     private let fields: [SiteFieldValue]
@@ -50,6 +50,9 @@ struct SiteItem: JSONRepresentable {
         self.failure = failure ?? response.failure
         fetchMs = response.fetchMs
         fetchedAt = response.fetchedAt
+        guard response.status >= 400 else { return }
+        attributeToExpiredTarget(
+            FetchFailure(status: response.status), response.request, response.redirectChain)
     }
 
     init(_ failure: FetchFailure, of request: Request, _ context: ParseContext) {
@@ -62,6 +65,20 @@ struct SiteItem: JSONRepresentable {
         self.failure = failure
         fetchMs = context.fetchMs
         fetchedAt = context.at
+        attributeToExpiredTarget(failure, request, context.redirectChain)
+    }
+
+    /// A redirect that is repeated for a new signed URL has an item already, and the old target has none.
+    @inline(never)
+    private mutating func attributeToExpiredTarget(
+        _ cause: FetchFailure, _ request: Request, _ chain: [WebURL]
+    ) {
+        guard let target = RedirectSource.expiredTarget(of: request, redirectChain: chain) else { return }
+        redirectChain.append(url)
+        url = target.href
+        answer = nil
+        failure = cause
+        failure?.message = "the URL was refused, and the request for a new one failed: \(cause.message)"
     }
 
     func writeJSON(to writer: inout JSONWriter) {

@@ -2,9 +2,11 @@
 
 import base64
 import collections
+import itertools
 import json
 import struct
 import subprocess
+import time
 
 import pytest
 from harness import KEY, STEADY_RAFT, Cluster, merged, site_module, wait_until
@@ -150,6 +152,51 @@ def test_overrides_and_retry_after_apply_to_the_moved_run_alone(lab):
 @pytest.mark.variants
 def test_overrides_and_retry_after_move_to_shards(lab):
     check_overrides(lab, lambda config: start_cluster(lab, 1, STEADY_RAFT, config).nodes[0])
+
+
+@pytest.mark.parametrize("has_shards", [False, pytest.param(True, marks=pytest.mark.variants)])
+def test_a_signed_url_that_expires_during_a_move_is_renewed(lab, has_shards):
+    signatures = itertools.count()
+    files = lab.serve(lambda request: Reply(status=403 if request.path == "/?0" else 200), "127.0.3.2")
+    store = files.base_url
+    site = lab.serve(lambda _: Reply(status=302, headers={"Location": f"{store}/?{next(signatures)}"}))
+    stop_crawl(lab, 1, "--list", "--from", write_list(lab, ["url", site.base_url]))
+    # A target that is refused at once has not expired.
+    time.sleep(0.6)
+    node = start_cluster(lab, 1, STEADY_RAFT).nodes[0] if has_shards else start_node(lab)
+    move(lab, node, "--max-pages=100")
+    assert [(row["url"], row["status"]) for row in rows(lab, [node])] == [(f"{store}/?1", 200)]
+
+
+@pytest.mark.variants
+def test_a_signed_url_keeps_its_source_when_its_shard_moves_to_another_node(lab):
+    asked, paused, has_expired = collections.Counter(), set(), []
+
+    def link(request):
+        asked[request.path] += 1
+        location = f"{stores[int(request.path[1:])]}{request.path}?{asked[request.path]}"
+        return Reply(status=302, headers={"Location": location})
+
+    def file(request):
+        if has_expired:
+            return Reply(status=403 if request.path.endswith("?1") else 200)
+        paused.add(request.path)
+        return Reply(status=429, headers={"Retry-After": "5"})
+
+    stores = [lab.serve(file, f"127.0.4.{number}").base_url for number in range(1, 13)]
+    site = lab.serve(link).base_url
+    cluster = start_cluster(lab, 3, STEADY_RAFT)
+    inputs = write_list(lab, ["url", *(f"{site}/{number}" for number in range(12))])
+    submit = ["--submit", cluster.nodes[0].api, "--key-file", lab.directory / "key", "--detach"]
+    flags = ["--list", "--from", inputs, "--robots=ignore", "--delay=0"]
+    run = crawl(lab, *flags, *submit, code=0).stdout.strip()
+    wait_until("a request for each target", lambda: len(paused) == 12)
+    has_expired.append(True)
+    cluster.nodes[2].stop()
+    cluster.nodes[0].wait_for_run(run)
+    (lab.directory / "local.jsonl").touch()
+    assert {(row["url"][-2:], row["status"]) for row in rows(lab, cluster.nodes)} == {("?2", 200)}
+    assert list(asked.values()) == [2] * 12
 
 
 @pytest.mark.variants

@@ -20,6 +20,8 @@ class Downloads:
         self.serve, self.status = serve, status
         self.asked, self.events = collections.Counter(), []
         self.store_robots = Reply(status=404)
+        # If set, it is called for the response to a link's later requests.
+        self.renew = None
         self.store = lab.serve(self.blob, "127.0.3.2").base_url
         self.url = lab.serve(self.link, "127.0.3.1").base_url
         self.urls = [f"{self.url}/{number}" for number in range(FILES)]
@@ -30,6 +32,8 @@ class Downloads:
         number = int(request.path[1:])
         self.asked[number] += 1
         self.events.append("link")
+        if self.renew and self.asked[number] > 1:
+            return self.renew()
         location = f"{self.store}/{number}?{self.asked[number]}"
         return Reply(status=self.status, headers={"Location": location})
 
@@ -88,6 +92,35 @@ def test_a_site_crawl_has_one_item_for_a_source_that_was_asked_twice(lab, storag
     run(lab, "crawl", site.url, "--allow-host", "127.0.3.2", *FAST, *storage, "-o", "rows.jsonl")
     statuses = collections.Counter(row["status"] for row in read_items(lab.directory / "rows.jsonl"))
     assert statuses == {200: 1 + FILES, 302: FILES}
+
+
+def reset():
+    raise ConnectionResetError
+
+
+@pytest.mark.parametrize("failure", [lambda: Reply(status=404), reset], ids=["status", "reset"])
+def test_a_source_that_fails_when_it_is_asked_again_has_one_item_and_its_target_the_error(lab, failure):
+    site = Downloads(lab, expiring(403))
+    site.renew = failure
+    flags = ["--allow-host", "127.0.3.2", "--set", "crawler.request_max_retries=0"]
+    run(lab, "crawl", site.url, *flags, *OUTPUT)
+    items = read_items(lab.directory / "rows.jsonl")
+    assert [item["status"] for item in items if item["url"] == site.urls[1]] == [302]
+    [failed] = [item for item in items if "error" in item]
+    assert (failed["url"], failed["redirect_chain"]) == (f"{site.store}/1?1", [site.urls[1]])
+
+
+def test_an_input_whose_source_fails_when_it_is_asked_again_has_one_row(lab):
+    site = Downloads(lab, expiring(403))
+    site.renew = lambda: Reply(status=404)
+    assert [row["status"] for row in listed(lab, site)] == [200, 404, 200, 200, 200, 200]
+
+
+def test_the_targets_that_pile_up_at_a_paused_host_are_all_fetched(lab):
+    refusals = [Reply(status=429, headers={"Retry-After": "3"})]
+    site = Downloads(lab, lambda *_: refusals.pop() if refusals else Reply("file"))
+    site.urls = [f"{site.url}/{number}" for number in range(700)]
+    assert [row["status"] for row in listed(lab, site)] == [200] * 700
 
 
 @pytest.mark.parametrize(("redirect", "status"), [(301, 403), (302, 404)])

@@ -233,7 +233,15 @@ enum MovedRecord: Sendable {
     /// browser's script or its own limits. The crawl log and the attempts stay behind.
     private static func request(_ reader: inout RowReader) throws(RowError) -> FrontierRow {
         var row = try FrontierRow(try reader.nested())
+        let source = RedirectSource(of: row.request, redirectChain: row.redirectChain)
         row.request = try checked(row.request)
+        if var source {
+            source.row.request = try checked(source.row.request)
+            source.redirectedAt = WallClockInstant(
+                milliseconds: max(
+                    0, min(source.redirectedAt.milliseconds, WallClockInstant.now().milliseconds)))
+            row.request.work?.source = source.bytes
+        }
         row.depth = try small(row.depth)
         row.priority = Int(Int32(clamping: row.priority))
         let latest = WallClockInstant.now().milliseconds + Int64(RetryAfter.waitMsMax)
@@ -266,7 +274,7 @@ enum MovedRecord: Sendable {
         if request.responseCache != nil { request.responseCache = nil }
         request.work?.traits.subtract(moduleTraits)
         request.work?.restart = []
-        // It holds another request, which would evade these checks.
+        // It holds another request, which must pass these checks on its own.
         request.work?.source = []
         request.work?.level = 0
         // Steps count on from these numbers.

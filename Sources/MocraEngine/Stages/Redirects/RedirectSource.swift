@@ -4,13 +4,15 @@ import MocraFastPath
 /// it survives a restart and reaches other shards.
 ///
 /// ```
-/// renewals (1 byte) | time of the redirect (signed ms) | a `FrontierRow` (bytes)
+/// renewals (1 byte) | time of the redirect (signed ms) | a `FrontierRow` (bytes) | `expired`, if it is set
 /// ```
 struct RedirectSource {
     /// How often the request has been repeated for a new target.
     var renewals: UInt8 = 0
     var redirectedAt: WallClockInstant
-    private var row: FrontierRow
+    var row: FrontierRow
+    /// The target whose refusal has caused the last renewal.
+    private var expired: WebURL?
 
     init(_ page: PendingRequest, at now: WallClockInstant) {
         var request = page.request
@@ -20,11 +22,13 @@ struct RedirectSource {
     }
 
     /// Nil if the page has none, or has only copied it from another request.
-    init?(of page: PendingRequest) {
-        guard let bytes = page.request.work?.source, !bytes.isEmpty,
+    init?(of page: PendingRequest) { self.init(of: page.request, redirectChain: page.redirectChain) }
+
+    init?(of request: Request, redirectChain: [WebURL]) {
+        guard let bytes = request.work?.source, !bytes.isEmpty,
             let source = unsafe try? RedirectSource(bytes.span.bytes),
             case let url = source.row.request.url,
-            url == page.request.url || page.redirectChain.contains(url)
+            url == request.url || redirectChain.contains(url)
         else { return nil }
         self = source
     }
@@ -34,6 +38,8 @@ struct RedirectSource {
         renewals = try reader.byte()
         redirectedAt = WallClockInstant(milliseconds: try reader.signed())
         row = try FrontierRow(try reader.part(try reader.count()))
+        // Only an item's `url` depends on it.
+        if !reader.isAtEnd, case let text = try reader.text() { expired = try? WebURL(text) }
     }
 
     var bytes: [UInt8] {
@@ -42,6 +48,7 @@ struct RedirectSource {
         writer.byte(renewals)
         writer.signed(redirectedAt.milliseconds)
         writer.blob(request.bytes)
+        if let expired { writer.text(expired.href) }
         return writer.bytes
     }
 
@@ -51,10 +58,19 @@ struct RedirectSource {
     /// False for the request itself, while it is repeated.
     func hasLed(to page: PendingRequest) -> Bool { page.redirectChain.count > row.redirectChain.count }
 
+    /// The target that a request is repeated for. Nil unless it is such a renewal.
+    static func expiredTarget(of request: Request, redirectChain: [WebURL]) -> WebURL? {
+        guard let source = RedirectSource(of: request, redirectChain: redirectChain),
+            redirectChain.count == source.row.redirectChain.count
+        else { return nil }
+        return source.expired
+    }
+
     /// The request again, in place of its target.
     func renewal(of target: PendingRequest) -> PendingRequest {
         var (source, page) = (self, target)
         source.renewals += 1
+        source.expired = target.request.url
         page.request = row.request
         page.redirectChain = row.redirectChain
         page.request.dontFilter = true
