@@ -37,24 +37,26 @@ extension FrontierMachine {
     }
 
     /// Restores what the store has about a host. No request to it starts before `instant`.
+    ///
+    /// - Parameter pause: The cause of that wait, if it was stored. Otherwise its length must tell.
     mutating func remember(
         _ name: Substring, _ known: StoredHost, domain: StoredDomain? = nil,
-        blockedUntil instant: LoopInstant,
-        at now: LoopInstant
+        blockedUntil instant: LoopInstant, pause: StoredSite.Pause? = nil, at now: LoopInstant
     ) {
         let host = hostIndex(named: name)
         hosts[host].budget.domain?.restore(domain)
         let delayMs = max(hosts[host].politeness.askedMs, limits.crawlDelayMaxMs)
-        let isAsked = now.milliseconds(to: instant) > max(Self.ownBlockMsMax, delayMs)
+        let waitMs = now.milliseconds(to: instant)
+        let isAsked = waitMs > max(Self.ownBlockMsMax, delayMs)
         let ownMs = max(hosts[host].politeness.askedMs, known.crawlDelayMs) + 1_000
-        let cause: Bottleneck = now.milliseconds(to: instant) > ownMs ? .retryAfter : .politeness
-        let reason: Bottleneck = known.pauseMs > 0 && !isAsked ? .backoff : cause
+        let cause: Bottleneck = waitMs > ownMs ? .retryAfter : .politeness
+        let isBackoff = pause.map { !$0.isRetryAfter } ?? (known.pauseMs > 0 && !isAsked)
+        let reason: Bottleneck = isBackoff ? .backoff : cause
         hosts.restore(host, known, blockedUntil: instant, for: reason)
         if reason == .retryAfter { hosts[host].hasSentRetryAfter = true }
-        if isAsked || now.milliseconds(to: instant) > max(ownMs, sites.failureBudget?.patienceMs ?? .max) {
-            let message =
-                reason == .retryAfter ? "it sent Retry-After earlier" : "it refused requests earlier"
-            let failure = FetchFailure(kind: .http503, message: message, isRetryable: true)
+        if isAsked || pause != nil && waitMs > max(ownMs, sites.failureBudget?.patienceMs ?? .max) {
+            let message = isBackoff ? "its requests failed earlier" : "it sent Retry-After earlier"
+            let failure = FetchFailure(kind: pause?.kind ?? .http503, message: message, isRetryable: true)
             sites.failed(host, &hosts[host], failure, now, isNewPage: false)
         }
         reschedule(host)

@@ -447,7 +447,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// Notes a provisional failure of a robots.txt. Its retries end sooner than the default failure budget.
     mutating func robotsFailed(_ failure: FetchFailure, host: Int, startedAt: LoopInstant) {
         hosts[host].noteFailure(failure, startedAt: startedAt)
-        if sites.failureBudget?.patienceMs != nil { sites.failureBudget?.failed(host) }
+        if sites.hasPatience { sites.failureBudget?.failed(host) }
     }
 
     /// As `furtherRobotsRetry`, after a network error. By default, only an origin that has responded before
@@ -456,8 +456,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         -> OriginRobotsMachine.Step?
     {
         let (host, now) = (hostIndex(of: ticket.url), LoopInstant.now())
-        let isExtended = sites.failureBudget?.isExtended == true && !ticket.isRefresh
-        guard failure.isRetryable, ticket.hasFailedWithStatus || isExtended else { return nil }
+        let isAwaited = ticket.hasFailedWithStatus || sites.hasPatience && !ticket.isRefresh
+        guard failure.isRetryable, isAwaited else { return nil }
         sites.failed(host, &hosts[host], failure, startedAt, isNewPage: false)
         guard ticket.hasFailedWithStatus || sites.failureBudget?.keeps(hosts[host], at: now) == true else {
             return nil

@@ -156,6 +156,29 @@ struct SitePaceTests {
         #expect(crawl.earlyRequests == 0)
     }
 
+    @Test(arguments: 1...5 as ClosedRange<UInt64>)
+    func `a short patience does not wait for a retry of robots that is due after its end`(seed: UInt64) throws
+    {
+        var web = PlantedWeb(obeysRobots: true)
+        web.add(1, pages: 1) { _ in .outage(ms: 0..<600_000, status: 500) }
+        #expect((3_000..<6_000).contains(try SimulatedCrawl(web, seed: seed, patienceMs: 3_000).elapsedMs))
+    }
+
+    @Test(arguments: [1, 10])
+    func `a patience of a minute covers a host that has never responded`(pages: Int) throws {
+        var web = PlantedWeb(delayMs: 1_000)
+        web.add(1, pages: 30)
+        web.add(1, pages: pages) { _ in .unreachable(ms: 0..<80_000) }
+        #expect(try SimulatedCrawl(web, patienceMs: 60_000).arrivalsMs.count == 30 + pages)
+    }
+
+    @Test func `a short patience does not keep trying a dead host throughout a long crawl`() throws {
+        var web = PlantedWeb(delayMs: 1_000)
+        web.add(1, pages: 1_000)
+        web.add(1, pages: 1) { _ in .dropsSYNs }
+        #expect(try SimulatedCrawl(web, patienceMs: 10_000).requestsMs[1].count <= 12)
+    }
+
     @Test(arguments: [PlantedWeb.Fault.always(status: 503), .always(status: 500), .dropsSYNs])
     func `a long patience ends on time`(fault: PlantedWeb.Fault) throws {
         var web = PlantedWeb(delayMs: 1_000)

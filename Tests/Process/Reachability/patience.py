@@ -1,9 +1,12 @@
 """How long a job waits for failing hosts, and what it says about them."""
 
 import json
+import re
 import time
+from datetime import datetime
 
 import pytest
+from harness import wait_until
 from Reachability.network import FAST, Crawl, Reply, Site, free_port, redirect, rows, run, sites, write_list
 
 pytestmark = pytest.mark.reachability
@@ -96,11 +99,56 @@ def test_a_short_patience_ends_even_the_only_site_and_a_later_pass_ends_the_warn
     assert json.loads(again.stdout)["warnings"] == []
 
 
+def test_an_early_retry_keeps_the_time_and_the_status_of_a_retry_after(lab):
+    site = shop(lab, 1)
+    refusals = pause(site, 150)
+    flags = [*FAST, "-o", "rows.jsonl", "--state", "state", "--patience", "1s", "--json"]
+    first = json.loads(run(lab, "crawl", site.url, *flags, code=3).stdout)
+    again = json.loads(run(lab, "crawl", "--resume", "state", "--retry-failed", "--json", code=3).stdout)
+    assert len(refusals) == 1
+    assert list(again["errors"]) == ["http_429"]
+    assert abs((retry_time(again) - retry_time(first)).total_seconds()) < 1
+
+
+def retry_time(summary):
+    [warning] = summary["warnings"]
+    assert "Retry-After" in warning["cause"], warning
+    return datetime.fromisoformat(re.search(r"until (\S+)Z", warning["cause"])[1])
+
+
+@pytest.mark.parametrize(
+    ("flag", "downtime"),
+    [
+        ("--set=crawler.request_max_retries=1", 3),
+        pytest.param("--robots=obey", 16, marks=pytest.mark.slow),
+        pytest.param("--robots=ignore", 16, marks=pytest.mark.slow),
+    ],
+)
+def test_a_patience_below_a_minute_waits_for_a_host_that_refuses_connections(lab, flag, downtime):
+    up, port = Site(lab, {"/": Reply("up")}), free_port()
+    inputs = write_list(lab, [up.url, f"http://127.0.3.1:{port}/"])
+    crawl = Crawl(lab, "--from", inputs, *LIST, flag, "--patience", f"{downtime + 8}s")
+    wait_until("the working host's page", lambda: "/" in up.paths)
+    time.sleep(downtime)
+    Site(lab, {"/": Reply("back")}, "127.0.3.1", port=port)
+    crawl.finish()
+    assert [row.get("status") for row in rows(lab)] == [200, 200]
+
+
 def test_a_long_patience_waits_for_one_host_of_many(lab):
     up, down = Site(lab, {"/": Reply("up")}), Site(lab, {"/": CLOSED}, "127.0.3.1")
     inputs = write_list(lab, [up.url + "/", up.url + "/other", down.url + "/"])
     run(lab, "crawl", "--from", inputs, *LIST, "--patience", "2h", "--max-time", "7", code=4)
     assert len(rows(lab)) == 2
+
+
+@pytest.mark.slow
+def test_twenty_shops_give_all_their_pages_after_a_retry_after_of_90_seconds(lab):
+    shops = [shop(lab, number) for number in range(1, 21)]
+    refusals = [pause(site, 90) for site in shops]
+    run(lab, "crawl", *(site.url for site in shops), *FAST, "-o", "rows.jsonl")
+    assert [len(each) for each in refusals] == [1] * 20
+    assert [row["status"] for row in rows(lab)] == [200] * 80
 
 
 @pytest.mark.slow

@@ -8,6 +8,7 @@ import MocraFastPath
 ///     agent | time received (signed ms) | patterns | start, end and flags of each rule
 /// "site/" | host without "www." | " m" | `Mirrors.Verdict.site` (8 bytes): 1 if the name with www stays
 /// "site/" | host without "www." | " s" | host: 1, once it has served `FailureBudget.provenPages`
+/// "site/" | host without "www." | " p" | host: end (signed ms) | error kind | 1 for a Retry-After, else 0
 /// ```
 struct StoredSite: Sendable {
     /// The last robots.txt of an origin that could be read.
@@ -38,10 +39,21 @@ struct StoredSite: Sendable {
         }
     }
 
+    /// The cause of a host's last pause. `StoredHost.blockedUntil` enforces the pause itself.
+    struct Pause: Sendable {
+        /// A shorter pause is over before a later process could give the host up.
+        static let lengthMsMin: Int = 1_000
+
+        let end: WallClockInstant
+        let kind: ErrorKind
+        let isRetryAfter: Bool
+    }
+
     typealias Row = (key: [UInt8], value: [UInt8])
 
     private(set) var mirrors: [Mirrors.Verdict] = []
     private(set) var hasServed: Bool = false
+    private(set) var pause: Pause?
     private var robots: [(home: WebURL, file: Robots)] = []
 
     init(_ host: String, in store: any Store) throws(StoreError) {
@@ -56,6 +68,8 @@ struct StoredSite: Sendable {
         for (name, value) in rows {
             if name.elementsEqual("s\(host)".utf8) {
                 hasServed = true
+            } else if name.elementsEqual("p\(host)".utf8) {
+                pause = unsafe try? Self.readPause(value.span.bytes)
             } else if name.first == UInt8(ascii: "m") {
                 let site: UInt64 = name.dropFirst().reduce(0) { $0 << 8 | UInt64($1) }
                 mirrors.append(Mirrors.Verdict(site: site, keepsWWW: value == [1]))
@@ -114,6 +128,21 @@ struct StoredSite: Sendable {
     }
 
     static func row(served host: Substring) -> Row { (prefix(host) + "s\(host)".utf8, [1]) }
+
+    static func row(_ pause: Pause, of host: Substring) -> Row {
+        var writer = RowWriter()
+        writer.signed(pause.end.milliseconds)
+        writer.text(pause.kind.rawValue)
+        writer.byte(pause.isRetryAfter ? 1 : 0)
+        return (prefix(host) + "p\(host)".utf8, writer.bytes)
+    }
+
+    private static func readPause(_ bytes: RawSpan) throws(RowError) -> Pause? {
+        var reader = RowReader(bytes)
+        let end = WallClockInstant(milliseconds: try reader.signed())
+        guard let kind = ErrorKind(rawValue: try reader.text()) else { return nil }
+        return Pause(end: end, kind: kind, isRetryAfter: try reader.byte() == 1)
+    }
 
     private static func prefix(_ host: Substring) -> [UInt8] {
         Array("site/\(host.dropFirst(host.hasPrefix("www.") ? 4 : 0)) ".utf8)

@@ -22,8 +22,10 @@ struct FailureBudget: Sendable {
     private static let graceMs: Int = 3_000
     /// How much longer a host that has responded before may take for that try.
     private static let lastTryMs: Int = 20_000
-    /// The shortest wait that `fit` leaves.
+    /// The wait that `fit` leaves if the host's time is nearly over.
     private static let fittedMsMin: Int = graceMs + 2_000
+    /// How near to the end of a configured patience a try counts as the last one.
+    private static let exactMs: Int = 1_000
 
     private final class Shared: Sendable {
         let busyUntil: Atomic<UInt64> = Atomic(0)
@@ -53,8 +55,8 @@ struct FailureBudget: Sendable {
     /// False for a shard and for a crawl of one host, which by default get the retry policy's patience.
     var applies: Bool { abandonsHosts && (patienceMs != nil || stakes.hasSeveralSites) }
 
-    /// Whether the configured patience may outlast a URL's retries and the circuit breaker.
-    var isExtended: Bool { patienceMs ?? 0 > Self.waitMs }
+    /// Whether the configured patience is longer than the default one.
+    private var isExtended: Bool { patienceMs ?? 0 > Self.waitMs }
 
     /// Whether a host's time depends on the work of other shards.
     var awaitsOtherShards: Bool { patienceMs != nil && !failing.isEmpty }
@@ -106,7 +108,7 @@ struct FailureBudget: Sendable {
             if Self.hasAsked(hosts[index]) { counts.asked += urls } else { counts.otherFailing += urls }
         }
         isMostAsked = stakes.isMostAsked(counts, of: lane, queued: queued)
-        guard applies, now >= Self.withGrace(busyUntil) else { return [] }
+        guard applies, !isBusy(at: now) else { return [] }
         return failing.filter { isOver(hosts[$0], at: now) }.sorted()
     }
 
@@ -114,29 +116,44 @@ struct FailureBudget: Sendable {
 
     func hasOtherWork(at now: LoopInstant) -> Bool { stakes.hasSeveralSites && now < progressUntil }
 
-    /// Shortens a wait of our own choosing, so that a host which has responded is tried as its time ends.
+    /// Shortens a wait of our own choosing, so that the host is tried as its time ends. By default, only a
+    /// host that has responded is.
     func fit(_ waitMs: Int, _ host: HostMachine, at now: LoopInstant) -> Int {
-        guard applies, host.hasResponded || isExtended, let end = deadline(of: host) else { return waitMs }
-        return min(waitMs, max(now.milliseconds(to: end), Self.fittedMsMin))
+        guard applies, host.hasResponded || patienceMs != nil, host.trouble != nil else { return waitMs }
+        return min(waitMs, timeLeftMs(of: host, at: now) ?? Self.fittedMsMin)
+    }
+
+    /// The longest pause of a failing host. While others work, a short patience must not speed up the circuit
+    /// breaker of a dead one.
+    func pauseMsMax(of host: HostMachine, at now: LoopInstant) -> Int {
+        host.hasResponded || isExtended || !isBusy(at: now) ? fit(.max, host, at: now) : .max
     }
 
     /// Lengthens the wait before a page's last retry, so that a failing host has had its minute by then.
     func spread(_ waitMs: Int, _ host: HostMachine, at now: LoopInstant) -> Int {
-        guard applies, host.hasResponded || isExtended, let trouble = host.trouble, Self.isAtFault(host)
+        guard applies, host.hasResponded || patienceMs != nil, let trouble = host.trouble,
+            Self.isAtFault(host)
         else { return waitMs }
         let start = host.isProven && patienceMs == nil ? trouble.since : max(trouble.since, busyUntil)
         let end = start.advanced(byMs: patienceMs ?? Self.waitMs)
-        return max(waitMs, min(now.milliseconds(to: end), Self.waitMs))
+        let spreadMs = max(waitMs, min(now.milliseconds(to: end), Self.waitMs))
+        return patienceMs == nil ? spreadMs : fit(spreadMs, host, at: now)
     }
 
-    /// Whether an extended patience keeps the host for another try, whatever its circuit breaker says.
+    /// Whether a configured patience keeps the host for another try, whatever its circuit breaker says. A
+    /// short one does that for a minute, or a long crawl would try its dead hosts every few seconds.
     func keeps(_ host: HostMachine, at now: LoopInstant) -> Bool {
-        isExtended && deadline(of: host).map { now.milliseconds(to: $0) > Self.fittedMsMin } == true
+        guard patienceMs != nil, let since = host.trouble?.since, timeLeftMs(of: host, at: now) != nil else {
+            return false
+        }
+        return isExtended || !isBusy(at: now) || now < since.advanced(byMs: Self.waitMs)
     }
 
     /// Whether a page's last retry is saved for later, because its host has time left after the next try.
+    /// While others work, that time keeps growing.
     func savesLastRetry(at host: HostMachine, afterMs waitMs: Int, now: LoopInstant) -> Bool {
-        (Self.isAtFault(host) || host.hasSentRetryAfter) && keeps(host, at: now.advanced(byMs: waitMs))
+        (Self.isAtFault(host) || host.hasSentRetryAfter)
+            && keeps(host, at: isBusy(at: now) ? now : now.advanced(byMs: waitMs))
     }
 
     /// When to ask again for a robots.txt that has used up its retries on server errors. By default it is nil
@@ -150,6 +167,22 @@ struct FailureBudget: Sendable {
 
     private static func withGrace(_ instant: LoopInstant) -> LoopInstant {
         instant.nanoseconds > 0 ? instant.advanced(byMs: graceMs) : instant
+    }
+
+    private func isBusy(at now: LoopInstant) -> Bool { now < Self.withGrace(busyUntil) }
+
+    /// Nil if it is too short for another wait.
+    private func timeLeftMs(of host: HostMachine, at now: LoopInstant) -> Int? {
+        guard let leftMs = deadline(of: host).map({ now.milliseconds(to: $0) }) else { return nil }
+        return leftMs > (patienceMs == nil || isBusy(at: now) ? Self.fittedMsMin : Self.exactMs)
+            ? leftMs : nil
+    }
+
+    /// When the host's next retry is due. Nil if it has a request in flight, or one that needs no wait.
+    private static func nextRetry(at host: HostMachine, now: LoopInstant) -> LoopInstant? {
+        guard !host.isFetching else { return nil }
+        return host.tickets.map(\.notBefore).min()
+            ?? (host.hasDueRequest(at: now) ? nil : host.delayed.first?.notBefore)
     }
 
     /// One or two pages that fail on a working site say nothing about their host.
@@ -175,9 +208,15 @@ struct FailureBudget: Sendable {
         else { return false }
         let end = deadline.advanced(
             byMs: host.hasResponded && host.isFetching ? Self.lastTryMs : Self.graceMs)
+        let exactEnd = deadline.advanced(byMs: Self.exactMs)
+        if patienceMs != nil, now >= deadline, let retry = Self.nextRetry(at: host, now: now),
+            retry > max(now, exactEnd)
+        {
+            return true
+        }
         let isExact = patienceMs != nil && host.politeness.blockReason == .retryAfter
         // The circuit breaker ends the hour of a host that can still be asked.
-        return host.politeness.blockEnd > max(now, isExact ? deadline.advanced(byMs: 1_000) : end)
+        return host.politeness.blockEnd > max(now, isExact ? exactEnd : end)
             || !getsHour(host) && now >= end
     }
 

@@ -30,6 +30,9 @@ struct SiteMachine: Sendable {
         pauseMsMax = limits.adaptsDelay && !limits.hasOwnBackoff ? limits.crawlDelayMaxMs : nil
     }
 
+    /// Whether the user has set how long the crawl waits for failing hosts.
+    var hasPatience: Bool { failureBudget?.patienceMs != nil }
+
     /// Amends the retry policy's step with what the host and its groups know. Call it after `fetchEnded`.
     mutating func amend<Payload>(
         _ step: ResponseClassifier.Step, of entry: RequestEntry<Payload>, _ host: inout HostMachine,
@@ -91,7 +94,7 @@ struct SiteMachine: Sendable {
         guard report.failure != nil, let failureBudget else {
             return host.politeness.heard(report, startedAt: startedAt, isFirst: isFirst)
         }
-        let pauseMsMax = failureBudget.fit(.max, host, at: report.at)
+        let pauseMsMax = failureBudget.pauseMsMax(of: host, at: report.at)
         let mayAbandon = !failureBudget.keeps(host, at: report.at)
         return host.politeness.heard(
             report, startedAt: startedAt, isFirst: isFirst, pauseMsMax: pauseMsMax, mayAbandon: mayAbandon)

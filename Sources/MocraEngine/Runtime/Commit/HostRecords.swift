@@ -8,6 +8,8 @@ struct HostRecords {
     private let agent: String
     private let mirrors: Mirrors?
     private var rows: [String: StoredHost] = [:]
+    /// For the hosts that are being loaded.
+    private var pauses: [String: StoredSite.Pause] = [:]
 
     init(_ durable: DurableRun, _ politeness: RunPoliteness, mirrors: Mirrors?) {
         self.mirrors = mirrors
@@ -49,7 +51,14 @@ struct HostRecords {
         durable.write(host: home.host) { $0.put(.meta, row.key, row.value) }
     }
 
-    func loaded(_ site: StoredSite, of name: String, _ frontier: inout LaneFrontier) {
+    func save(_ pause: StoredSite.Pause, of host: Substring) {
+        let row = StoredSite.row(pause, of: host)
+        durable.write(host: host) { $0.put(.meta, row.key, row.value) }
+    }
+
+    /// Call it before the `loaded` for the host's own row.
+    mutating func loaded(_ site: StoredSite, of name: String, _ frontier: inout LaneFrontier) {
+        pauses[name] = site.pause
         guard let host = frontier.hosts.indicesByName[name[...]] else { return }
         if site.hasServed {
             frontier.hosts[host].served = FailureBudget.provenPages
@@ -80,7 +89,9 @@ struct HostRecords {
         if let restartedAt {
             blockedUntil = max(blockedUntil, restartedAt.advanced(byMs: row.crawlDelayMs))
         }
-        frontier.remember(name[...], row, domain: domain, blockedUntil: blockedUntil, at: instant)
+        frontier.remember(
+            name[...], row, domain: domain, blockedUntil: blockedUntil,
+            pause: pauses.removeValue(forKey: name).flatMap { $0.end > moment ? $0 : nil }, at: instant)
         // A login or a robots.txt that was in flight may have added to the row while it was being read.
         if let early = rows[name] {
             row.blockedUntil = [row.blockedUntil, early.blockedUntil].compactMap(\.self).max()

@@ -99,9 +99,29 @@ final class LaneQueue {
         stored?.hosts.update(frontier.hosts[host].name, &frontier) { $0.pauseMs = pauseMs }
     }
 
+    /// As `hold`, for the Retry-After of a response with this status.
+    func obey(retryAfterMs ms: Int, status: Int, of url: WebURL, from now: LoopInstant) {
+        hold(url, forMs: ms, from: now, for: .retryAfter, after: ErrorKind(status: status))
+    }
+
     /// Pauses the URL's host for all runs, and across a restart.
-    func hold(_ url: WebURL, forMs ms: Int, from now: LoopInstant, for reason: Bottleneck = .retryAfter) {
+    ///
+    /// - Parameter kind: The failure that causes the pause. Nil stands for the host's last one.
+    func hold(
+        _ url: WebURL, forMs ms: Int, from now: LoopInstant, for reason: Bottleneck,
+        after kind: ErrorKind? = nil
+    ) {
+        let host = frontier.hostIndex(of: url)
+        let earlierEnd = max(now, frontier.hosts[host].politeness.pauseEnd)
         frontier.block(hostOf: url, until: now.advanced(byMs: ms), for: reason)
+        // A pause that adds little keeps its cause, as when the retry policy repeats a Retry-After.
+        if earlierEnd.milliseconds(to: now.advanced(byMs: ms)) > StoredSite.Pause.lengthMsMin,
+            let kind = kind ?? frontier.hosts[host].trouble?.last.kind
+        {
+            let end = WallClockInstant(milliseconds: WallClockInstant.now().milliseconds + Int64(ms))
+            let pause = StoredSite.Pause(end: end, kind: kind, isRetryAfter: reason == .retryAfter)
+            stored?.hosts.save(pause, of: url.host)
+        }
         context.politeness.sharedHosts?.hosts.block(String(url.host), until: now.advanced(byMs: ms))
         stored?.hosts.update(String(url.host), &frontier) { host in
             let until = WallClockInstant.now().milliseconds + Int64(ms)

@@ -127,7 +127,9 @@ final class PageFetcher {
             download, pending: attempt.page, depth: attempt.entry.depth, fetchMs: fetchMs,
             fetchedAt: .now(), robotsPolicy: context.politeness.pageRobots[module])
         // The host asked for the pause, whatever becomes of this URL.
-        if let waitMs = response.retryAfterMs { queue.hold(attempt.url, forMs: waitMs, from: now) }
+        if let waitMs = response.retryAfterMs {
+            queue.obey(retryAfterMs: waitMs, status: response.status, of: attempt.url, from: now)
+        }
         control.pump()
         attempt.record = FetchRecord(response)
         context.telemetry.events.tell(

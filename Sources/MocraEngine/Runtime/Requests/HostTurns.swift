@@ -58,7 +58,9 @@ final class HostTurns {
             queue.hold(url, forMs: pauseMs, from: now, for: .backoff)
         }
         queue.saveBackoff(of: host, ifNot: before)
-        if let waitMs = response.retryAfterMs { queue.hold(url, forMs: waitMs, from: now) }
+        if let waitMs = response.retryAfterMs {
+            queue.obey(retryAfterMs: waitMs, status: response.status, of: url, from: now)
+        }
         control.pump()
     }
 

@@ -147,7 +147,7 @@ final class RobotsFetcher {
             ticket, sentAt: download.timing.requestLeft(before: .now()), isUnsent: download.origin == .cache)
         let answer = messages.answer(download, ticket.url)
         if case .status(_, _, .some(let waitMs)) = answer {
-            queue.hold(ticket.url, forMs: waitMs, from: .now())
+            queue.obey(retryAfterMs: waitMs, status: download.status, of: ticket.url, from: .now())
         }
         let response = SiteResponse(status: download.status, retryAfterMs: nil, startedAt: startedAt)
         var ticket = ticket
@@ -257,7 +257,7 @@ final class RobotsFetcher {
         let download = try await fetcher.fetch(
             pipeline.sending(messages.request(url, &queue.frontier)), of: nil, seat: seat, requested: nil)
         if let waitMs = RetryAfter.waitMs(status: download.status, download.header("retry-after")) {
-            queue.hold(url, forMs: waitMs, from: .now())
+            queue.obey(retryAfterMs: waitMs, status: download.status, of: url, from: .now())
         }
         return download
     }
@@ -307,8 +307,13 @@ final class RobotsFetcher {
         case .allowAll: outcome = .allowAll
         case .disallowAll: outcome = .disallowAll
         case .failed(let failure): outcome = .failed(failure)
-        case .fetch(let next, let afterMs, let blocksHost):
+        case .fetch(let next, var afterMs, let blocksHost):
             let now = LoopInstant.now()
+            if afterMs > 0, queue.frontier.sites.hasPatience, let budget = queue.frontier.sites.failureBudget
+            {
+                let host = queue.frontier.hostIndex(of: ticket.url)
+                afterMs = budget.fit(afterMs, queue.frontier.hosts[host], at: now)
+            }
             if next.url == ticket.url { statistics.counters.retries += 1 }
             if blocksHost { queue.hold(ticket.url, forMs: afterMs, from: now, for: .backoff) }
             let message = LaneMessage.ticket(next, notBefore: now.advanced(byMs: afterMs))
