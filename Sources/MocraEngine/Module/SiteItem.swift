@@ -51,8 +51,7 @@ struct SiteItem: JSONRepresentable {
         fetchMs = response.fetchMs
         fetchedAt = response.fetchedAt
         guard response.status >= 400 else { return }
-        attributeToExpiredTarget(
-            FetchFailure(status: response.status), response.request, response.redirectChain)
+        attributeToExpiredTarget(FetchFailure(status: response.status), response.request)
     }
 
     init(_ failure: FetchFailure, of request: Request, _ context: ParseContext) {
@@ -65,20 +64,27 @@ struct SiteItem: JSONRepresentable {
         self.failure = failure
         fetchMs = context.fetchMs
         fetchedAt = context.at
-        attributeToExpiredTarget(failure, request, context.redirectChain)
+        attributeToExpiredTarget(failure, request)
     }
 
     /// A redirect that is repeated for a new signed URL has an item already, and the old target has none.
     @inline(never)
-    private mutating func attributeToExpiredTarget(
-        _ cause: FetchFailure, _ request: Request, _ chain: [WebURL]
-    ) {
-        guard let target = RedirectSource.expiredTarget(of: request, redirectChain: chain) else { return }
+    private mutating func attributeToExpiredTarget(_ cause: FetchFailure, _ request: Request) {
+        guard let bytes = request.work?.source, !bytes.isEmpty,
+            let target = unsafe try? Self.expiredTarget(inSource: bytes.span.bytes)
+        else { return }
         redirectChain.append(url)
         url = target.href
         answer = nil
         failure = cause
         failure?.message = "the URL was refused, and the request for a new one failed: \(cause.message)"
+    }
+
+    /// Reads the first field of `RequestWork.source`, which is empty unless the request is such a repetition.
+    private static func expiredTarget(inSource bytes: RawSpan) throws(RowError) -> WebURL? {
+        var reader = RowReader(bytes)
+        let text = try reader.text()
+        return try? WebURL(text)
     }
 
     func writeJSON(to writer: inout JSONWriter) {

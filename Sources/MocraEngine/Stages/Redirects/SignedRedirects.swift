@@ -33,6 +33,7 @@ private final class TemporaryRedirectStage: ResponseStage {
         if url.query != nil, Self.isRepeatable(page), Self.isRepeatable(next) {
             var source = known ?? RedirectSource(page, at: response.fetchedAt)
             source.redirectedAt = response.fetchedAt
+            source.expired = nil
             work.source = source.bytes
             // It goes before other urgent requests, and a renewed one before those that may have expired too.
             work.level = UInt8(clamping: Int(source.level) + 1 + Int(source.renewals))

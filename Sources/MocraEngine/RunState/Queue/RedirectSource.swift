@@ -4,15 +4,15 @@ import MocraFastPath
 /// it survives a restart and reaches other shards.
 ///
 /// ```
-/// renewals (1 byte) | time of the redirect (signed ms) | a `FrontierRow` (bytes) | `expired`, if it is set
+/// `expired` or empty | renewals (1 byte) | time of the redirect (signed ms) | a `FrontierRow` (bytes)
 /// ```
 struct RedirectSource {
     /// How often the request has been repeated for a new target.
     var renewals: UInt8 = 0
     var redirectedAt: WallClockInstant
     var row: FrontierRow
-    /// The target whose refusal has caused the last renewal.
-    private var expired: WebURL?
+    /// The refused target, while the request itself is repeated. `SiteItem` reads it.
+    var expired: WebURL?
 
     init(_ page: PendingRequest, at now: WallClockInstant) {
         var request = page.request
@@ -35,20 +35,20 @@ struct RedirectSource {
 
     private init(_ bytes: RawSpan) throws(RowError) {
         var reader = RowReader(bytes)
+        let text = try reader.text()
+        expired = text.isEmpty ? nil : try? WebURL(text)
         renewals = try reader.byte()
         redirectedAt = WallClockInstant(milliseconds: try reader.signed())
         row = try FrontierRow(try reader.part(try reader.count()))
-        // Only an item's `url` depends on it.
-        if !reader.isAtEnd, case let text = try reader.text() { expired = try? WebURL(text) }
     }
 
     var bytes: [UInt8] {
         var (request, writer) = (RowWriter(), RowWriter())
         row.write(to: &request)
+        writer.text(expired?.href ?? "")
         writer.byte(renewals)
         writer.signed(redirectedAt.milliseconds)
         writer.blob(request.bytes)
-        if let expired { writer.text(expired.href) }
         return writer.bytes
     }
 
@@ -57,14 +57,6 @@ struct RedirectSource {
 
     /// False for the request itself, while it is repeated.
     func hasLed(to page: PendingRequest) -> Bool { page.redirectChain.count > row.redirectChain.count }
-
-    /// The target that a request is repeated for. Nil unless it is such a renewal.
-    static func expiredTarget(of request: Request, redirectChain: [WebURL]) -> WebURL? {
-        guard let source = RedirectSource(of: request, redirectChain: redirectChain),
-            redirectChain.count == source.row.redirectChain.count
-        else { return nil }
-        return source.expired
-    }
 
     /// The request again, in place of its target.
     func renewal(of target: PendingRequest) -> PendingRequest {
