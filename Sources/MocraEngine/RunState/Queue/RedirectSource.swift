@@ -4,13 +4,15 @@ import MocraFastPath
 /// it survives a restart and reaches other shards.
 ///
 /// ```
-/// renewals (1 byte) | time of the redirect (signed ms) | a `FrontierRow` (bytes)
+/// `expired` or empty | renewals (1 byte) | time of the redirect (signed ms) | a `FrontierRow` (bytes)
 /// ```
 struct RedirectSource {
     /// How often the request has been repeated for a new target.
     var renewals: UInt8 = 0
     var redirectedAt: WallClockInstant
-    private var row: FrontierRow
+    var row: FrontierRow
+    /// The refused target, while the request itself is repeated. `SiteItem` reads it.
+    var expired: WebURL?
 
     init(_ page: PendingRequest, at now: WallClockInstant) {
         var request = page.request
@@ -20,17 +22,21 @@ struct RedirectSource {
     }
 
     /// Nil if the page has none, or has only copied it from another request.
-    init?(of page: PendingRequest) {
-        guard let bytes = page.request.work?.source, !bytes.isEmpty,
+    init?(of page: PendingRequest) { self.init(of: page.request, redirectChain: page.redirectChain) }
+
+    init?(of request: Request, redirectChain: [WebURL]) {
+        guard let bytes = request.work?.source, !bytes.isEmpty,
             let source = unsafe try? RedirectSource(bytes.span.bytes),
             case let url = source.row.request.url,
-            url == page.request.url || page.redirectChain.contains(url)
+            url == request.url || redirectChain.contains(url)
         else { return nil }
         self = source
     }
 
     private init(_ bytes: RawSpan) throws(RowError) {
         var reader = RowReader(bytes)
+        let text = try reader.text()
+        expired = text.isEmpty ? nil : try? WebURL(text)
         renewals = try reader.byte()
         redirectedAt = WallClockInstant(milliseconds: try reader.signed())
         row = try FrontierRow(try reader.part(try reader.count()))
@@ -39,6 +45,7 @@ struct RedirectSource {
     var bytes: [UInt8] {
         var (request, writer) = (RowWriter(), RowWriter())
         row.write(to: &request)
+        writer.text(expired?.href ?? "")
         writer.byte(renewals)
         writer.signed(redirectedAt.milliseconds)
         writer.blob(request.bytes)
@@ -55,6 +62,7 @@ struct RedirectSource {
     func renewal(of target: PendingRequest) -> PendingRequest {
         var (source, page) = (self, target)
         source.renewals += 1
+        source.expired = target.request.url
         page.request = row.request
         page.redirectChain = row.redirectChain
         page.request.dontFilter = true
