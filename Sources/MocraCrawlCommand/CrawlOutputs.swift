@@ -36,7 +36,7 @@ package struct CrawlOutputs {
         if let target = outputs.map(\.sink).repeatedUploadTarget {
             throw ExitError(ExitError.wrongUse, "-o: two sinks write to \(target): give each its own key")
         }
-        try plan.checkShards(isJob: place != nil)
+        try plan.checkShards(in: place)
         let archives = outputs.filter { $0.sink.isLocal && $0.sink.format == "warc" }.map(\.path)
         localArchives = archives
         let indexes = archives.map(WARCFiles.indexPath)

@@ -27,7 +27,7 @@ extension CrawlPlan {
     }
 
     /// Refuses the options that tar shards cannot be combined with.
-    func checkShards(isJob: Bool) throws(ExitError) {
+    func checkShards(in place: JobPlace?) throws(ExitError) {
         let shards = shardOutputs
         guard let first = shards.first else { return }
         let problem: String? =
@@ -37,8 +37,10 @@ extension CrawlPlan {
                 "the files go to the shards: omit --save"
             } else if module != nil {
                 "the \(moduleFlag) file defines the crawl, so use --save DIR for its files"
-            } else if isJob {
-                "a node does not write tar shards: use --save, or crawl without --submit"
+            } else if let place, place.commandVersion < 8 {
+                "tar shards need command version 8 in the cluster: finish upgrading its nodes"
+            } else if let place, DataKeys.key(for: "\(place.lists)/shard.tar") != nil {
+                "tar shards cannot wait in the node's encrypted directory: use --save"
             } else {
                 nil
             }

@@ -91,7 +91,7 @@ struct RunWiring: Sendable {
             UsageOutput(usage),
             SitemapOrder(context),
             SavedFileStage(context, usage),
-            FilePublishing(context, usage),
+            FilePublishing(context, usage, options.partOutput),
             FileStage(context, usage),
             LostDirectories(context, options),
             OutputHoldStage(context),

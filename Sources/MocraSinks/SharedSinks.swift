@@ -42,7 +42,7 @@ package final class SharedSinks: Sendable {
     ///
     /// - Parameter missingNodes: Those that were lost before they had uploaded their parts.
     package func runHasCompleted(missingNodes: [String]) {
-        for case let sink as any ArchiveUploadingSink in sinks { sink.setMissingNodes(missingNodes) }
+        for case let sink as any PageUploadingSink in sinks { sink.setMissingNodes(missingNodes) }
         for sink in uploading { sink.runHasCompleted() }
     }
 

@@ -17,16 +17,12 @@ package protocol UploadingSink: Sink {
     func runHasCompleted()
 }
 
-/// An uploading sink for responses, which only the node that fetched them has until their upload.
-package protocol ArchiveUploadingSink: UploadingSink, ResponseSink {
-    /// As `ArchiveReceipt.wait`. If the task is cancelled, the page is written even though the spool is full.
-    func wait(for receipt: ArchiveReceipt) async -> SinkError?
-
+/// An uploading sink for responses or files, which only the node that fetched them has until their upload.
+///
+/// A part's id is unique in the run, and has no slash.
+package protocol PageUploadingSink: UploadingSink {
     /// Makes the manifest name the nodes whose last parts may be missing.
     func setMissingNodes(_ names: [String])
-
-    /// The id of the part that has the last written page. It is unique in the run, and has no slash or comma.
-    var lastPart: String { get }
 
     /// Whether a part of any node is in the bucket, or waits on this disk.
     func has(part: String) async throws(SinkError) -> Bool
@@ -36,6 +32,15 @@ package protocol ArchiveUploadingSink: UploadingSink, ResponseSink {
 
     /// Returns at once for a part that this sink has neither written nor found on its disk.
     func waitForUpload(of part: String) async throws(SinkError)
+}
+
+/// An uploading sink for responses.
+package protocol ArchiveUploadingSink: PageUploadingSink, ResponseSink {
+    /// As `ArchiveReceipt.wait`. If the task is cancelled, the page is written even though the spool is full.
+    func wait(for receipt: ArchiveReceipt) async -> SinkError?
+
+    /// The id of the part that has the last written page. It has no comma.
+    var lastPart: String { get }
 }
 
 /// An uploading sink for items. Its parts are numbered from 1, and are uploaded in that order.

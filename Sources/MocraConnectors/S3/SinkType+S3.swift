@@ -10,8 +10,6 @@ extension SinkType {
 }
 
 private struct S3SinkFactory: UploadingSinkFactory {
-    private static let tarRefusal: String = "only mocra crawl writes tar shards, and not a node"
-
     /// Nil after a configuration error.
     private var destination: S3Destination?
 
@@ -59,9 +57,6 @@ private struct S3SinkFactory: UploadingSinkFactory {
         if context.isResuming, let directory = context.directory {
             try SpoolDirectory.requireNoAbandonedParts(in: directory, targets: context.uploadTargets)
         }
-        guard destination.format != .tar || context.runID == nil else {
-            throw SinkError.refused(place: destination.target, reason: Self.tarRefusal)
-        }
         warnOfSimilarColumns(destination, context)
         let uploader = try PartUploader(destination, context)
         if destination.format == .tar { return S3TarSink(uploader, context) }
@@ -77,7 +72,6 @@ private struct S3SinkFactory: UploadingSinkFactory {
 
     func checkReadiness(_ check: ReadinessCheck) async -> String? {
         guard var location = destination?.location else { return nil }
-        if destination?.format == .tar { return "\(location.place): \(Self.tarRefusal)" }
         location.connection.timeoutMs = max(1, check.timeoutMs / 2)
         let common = String(location.key.prefix { $0 != "{" })
         var client: S3Client?

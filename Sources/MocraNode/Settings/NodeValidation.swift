@@ -75,6 +75,9 @@ package enum NodeValidation {
         if let target = setup.usedSinks.map(\.sink).repeatedUploadTarget {
             throw NodeError.configuration("two sinks write to \(target): give each its own key")
         }
+        if let shards = setup.usedSinks.first(where: { $0.sink.format == "tar" }) {
+            throw NodeError.configuration("sink \(shards.name): only a job writes tar shards, with -o")
+        }
         setup.regions = try RegionRules.read(setup)
         setup.proxy = layers.proxy
         (setup.downloaders, setup.downloaderKeys) = (layers.downloaders, layers.downloaderKeys)

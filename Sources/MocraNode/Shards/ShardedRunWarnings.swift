@@ -70,8 +70,8 @@ extension CrawlWarning {
         guard writer.recovery != .automatic else {
             return CrawlWarning(
                 code: archivePendingCode, subject: writer.node, example: writer.disk,
-                cause: "the node was lost before it had uploaded some WARC records, and their pages have not"
-                    + " been fetched again yet",
+                cause: "the node was lost before it had uploaded some WARC records or tar shards, and their"
+                    + " pages have not been fetched again yet",
                 remedy: "let the run continue, or start the node with its data directory")
         }
         let output = writer.hasItemFiles ? "its output files" : "the WARC records on its disk"

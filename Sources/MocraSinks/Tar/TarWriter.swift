@@ -38,12 +38,17 @@ package final class TarWriter: Sendable {
 
     private let name: String
     private let shards: any TarShards
+    private let onFailure: @Sendable (SinkError) -> Void
     private let state: Mutex<State> = Mutex(State())
     private let thread: NamedThread = NamedThread(name: "mocra-tar")
 
-    package init(_ shards: any TarShards, name: String) {
+    /// - Parameter onFailure: Gets the first failure, also one that no caller waits for.
+    package init(
+        _ shards: any TarShards, name: String, onFailure: @escaping @Sendable (SinkError) -> Void = { _ in }
+    ) {
         self.shards = shards
         self.name = name
+        self.onFailure = onFailure
     }
 
     package func setDurable(_ isDurable: Bool) { state.withLock { $0.isDurable = isDurable } }
@@ -67,6 +72,18 @@ package final class TarWriter: Sendable {
         state.withLock { state in
             if !state.isClosed { thread.post { [self] in writeWaiting() } }
         }
+    }
+
+    /// Runs `work` on the writer's thread, between two batches.
+    package func perform(_ work: @escaping @Sendable () throws(SinkError) -> Void) async throws(SinkError) {
+        let failure = await Awaiter<SinkError?>.wait { awaiter in
+            let isClosed = state.withLock { state in
+                if !state.isClosed { thread.post { [self] in awaiter.resume(attempt(work)) } }
+                return state.isClosed
+            }
+            if isClosed { awaiter.resume(.closed(path: name)) }
+        }
+        if let failure { throw failure }
     }
 
     /// Writes the waiting samples and closes the shards. Later calls do nothing.
@@ -114,6 +131,7 @@ package final class TarWriter: Sendable {
             return nil
         } catch {
             state.withLock { $0.failure = error }
+            onFailure(error)
             return error
         }
     }

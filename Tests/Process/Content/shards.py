@@ -18,7 +18,6 @@ from Commands.support import preloading
 from Content.content import pdf
 from Content.sites import FAST, Lab, Reply, Site, Skip, links, read_items, reader, run, start, wait_until
 from harness import ROOT
-from Jobs.support import Fleet
 from serving import Gate
 from Sinks.s3 import Mocra
 from Sinks.s3_servers import Gateway, MinIO, error
@@ -147,12 +146,6 @@ def test_refusals(lab: Lab, message: str, flags: list[str]) -> None:
         os.mkfifo(lab.directory / "files.tar")
     done = subprocess.run([lab.binary, *LIST, "-o=files.tar", *flags], cwd=lab.directory, capture_output=True)
     assert done.returncode and message in done.stderr.decode(), done.stderr
-
-
-def test_a_node_refuses_a_job_with_shards(lab: Lab) -> None:
-    site, fleet = Site(lab, {}), Fleet(lab, {"jobs": {"prefixes": ["s3://bucket/"]}})
-    done = fleet.submit(site.url, "-o", "s3://bucket/files.tar")
-    assert done.returncode == 2 and "does not write tar shards" in done.stderr and not site.paths, done.stderr
 
 
 def interrupted(lab: Lab, count: int = 12) -> tuple[Site, Path]:

@@ -58,7 +58,7 @@ struct Manifest: Encodable {
         return parts.sorted { $0.key < $1.key }
     }
 
-    private static func part(at key: String, in objects: S3Objects) async -> Result<Part, AWSError> {
+    static func part(at key: String, in objects: S3Objects) async -> Result<Part, AWSError> {
         do throws(AWSError) {
             guard let found = try await objects.head(key), let sha256 = found.sha256,
                 let items = found.metadata["items"].flatMap({ Int($0) })

@@ -10,6 +10,8 @@ final class PartTransfer: Sendable {
         let files: SealedPart.Prepared
         let key: String
         let content: FileSlice
+        /// As `SealedPart.mayExist`.
+        let mayExist: Bool
         /// Nil if `publish` sends the part in one request.
         var chunks: (upload: MultipartUpload, tags: [String])?
 
@@ -41,13 +43,17 @@ final class PartTransfer: Sendable {
     }
 
     /// - Parameter isNext: Whether all earlier parts are published, so that a single chunk gains nothing.
-    func stage(_ files: SealedPart.Prepared, in directory: String, isNext: Bool) async throws -> Staged {
+    func stage(_ files: SealedPart.Prepared, in directory: String, isNext: Bool, mayExist: Bool) async throws
+        -> Staged
+    {
         let (file, size) = try open(files.object)
         let isChunked =
-            size > (isNext ? Self.chunkBytes : Self.stagedBytesMin) && !refusesChunks.load(ordering: .relaxed)
+            !mayExist && size > (isNext ? Self.chunkBytes : Self.stagedBytesMin)
+            && !refusesChunks.load(ordering: .relaxed)
         let content = try await FileSlice.read(
             file, 0..<size, needsMD5: !isChunked, onPiece: client.noteProgress)
-        var staged = Staged(files: files, key: directory + files.object.name, content: content)
+        var staged = Staged(
+            files: files, key: directory + files.object.name, content: content, mayExist: mayExist)
         guard isChunked else { return staged }
         let headers = S3Objects.headers(of: content, metadata: staged.metadata)
         let upload = try await MultipartUpload(staged.key, headers: headers, client)
@@ -73,7 +79,9 @@ final class PartTransfer: Sendable {
             if content.md5 == nil {
                 content = try await FileSlice.read(content.file, content.range, onPiece: client.noteProgress)
             }
-            _ = try await objects.put(staged.key, content, metadata: staged.metadata)
+            let isNew: Bool = try await objects.put(
+                staged.key, content, metadata: staged.metadata, replacing: !staged.mayExist)
+            guard isNew else { return try await Manifest.part(at: staged.key, in: objects).get() }
         }
         return Manifest.Part(
             key: staged.key, items: staged.files.items, bytes: content.range.count,

@@ -16,6 +16,8 @@ struct SealedPart: Sendable {
     var number: Int
     /// The file to remove after the upload.
     var source: String
+    /// Whether an object with its name takes its place, instead of being replaced.
+    var mayExist: Bool = false
     /// Produces the files to upload. It blocks.
     var prepare: @Sendable () throws(SinkError) -> Prepared
 }
@@ -137,7 +139,8 @@ final class PartUploader: Sendable {
         if let id = context.incarnation?.id, names.incarnation != id {
             // An earlier incarnation may have uploaded other content under the names that come next.
             (names.writer, names.incarnation) = (id, id)
-            try spool.renameParts(to: names)
+            // Items name their tar shards, so the waiting ones keep their names.
+            if destination.format != .tar { try spool.renameParts(to: names) }
             try spool.write(names, to: SpoolDirectory.namesFile)
         }
         for file in try spool.files() where file.hasSuffix(PartEncoder.outputSuffix) {
@@ -334,7 +337,7 @@ final class PartUploader: Sendable {
                 last = part.number
                 do throws(SinkError) {
                     let files = try await Self.encoding.run(part.prepare)
-                    group.addTask { await self.stage(part.number, files) }
+                    group.addTask { await self.stage(part, files) }
                 } catch {
                     return change { $0.staged[part.number] = .failure(error) }
                 }
@@ -342,10 +345,12 @@ final class PartUploader: Sendable {
         }
     }
 
-    private func stage(_ number: Int, _ files: SealedPart.Prepared) async {
+    private func stage(_ part: SealedPart, _ files: SealedPart.Prepared) async {
+        let number: Int = part.number
         let isNext = state.withLock { $0.queue.first?.number == number }
         do {
-            let staged = try await transfer.stage(files, in: names.directory, isNext: isNext)
+            let staged = try await transfer.stage(
+                files, in: names.directory, isNext: isNext, mayExist: part.mayExist)
             change { $0.staged[number] = .success(staged) }
         } catch {
             change { $0.staged[number] = .failure(error) }

@@ -30,17 +30,22 @@ struct OutputPage: Sendable {
     }
 }
 
-/// The rows of the pages whose output is in one place: a disk's own files, or its WARC parts for S3.
+/// The rows of the pages whose output is in one place: a disk's own files, or its parts for S3.
 ///
 /// ```
-/// meta row "on-disk/DISK/" or "in-part/DISK/PARTS/" | number (8 bytes):
+/// meta row "on-disk/DISK/", "in-part/DISK/PARTS/" or "in-tar/DISK/SHARD/" | number (8 bytes):
 ///   node | status | turn, or empty | request | URL, if the request is empty
 /// meta row "refetched/DISK": exists once the pages of the disk's files have been queued again
 /// ```
-/// `PARTS` has the id of a part for each archive, separated by commas.
+/// `PARTS` has the id of a part for each archive, separated by commas. `SHARD` is a file name.
 package struct OutputPages: Sendable, Hashable {
+    /// The formats of parts, with the prefixes of their rows.
+    enum Format: String, CaseIterable {
+        case warc = "in-part"
+        case tar = "in-tar"
+    }
+
     private static let filesPrefix: String = "on-disk"
-    private static let partsPrefix: String = "in-part"
 
     /// The keys' common start, without its last slash.
     private let name: String
@@ -48,12 +53,18 @@ package struct OutputPages: Sendable, Hashable {
     init(filesOn disk: String) { name = "\(Self.filesPrefix)/\(disk)" }
 
     init(in parts: [String], on disk: String) {
-        name = "\(Self.partsPrefix)/\(disk)/\(parts.joined(separator: ","))"
+        name = "\(Format.warc.rawValue)/\(disk)/\(parts.joined(separator: ","))"
     }
+
+    init(inTarShard shard: String, on disk: String) { name = "\(Format.tar.rawValue)/\(disk)/\(shard)" }
 
     private init(name: String) { self.name = name }
 
-    var parts: [String] { name.split(separator: "/").last?.split(separator: ",").map(String.init) ?? [] }
+    var parts: [String] {
+        let last: Substring = name.split(separator: "/").last ?? ""
+        return name.hasPrefix(Format.tar.rawValue)
+            ? [String(last)] : last.split(separator: ",").map(String.init)
+    }
 
     // MARK: Changes
 
@@ -100,9 +111,9 @@ package struct OutputPages: Sendable, Hashable {
     }
 
     /// The parts that are not known to be uploaded. Complexity: O(parts).
-    static func unconfirmed(in store: any Store) throws(StoreError) -> [OutputPages] {
+    static func unconfirmed(_ format: Format, in store: any Store) throws(StoreError) -> [OutputPages] {
         var all: [OutputPages] = []
-        while let key = try firstKey(below: partsPrefix, from: all.last?.end, in: store) {
+        while let key = try firstKey(below: format.rawValue, from: all.last?.end, in: store) {
             all.append(OutputPages(name: String(decoding: key.dropLast(9), as: UTF8.self)))
         }
         return all
@@ -110,7 +121,10 @@ package struct OutputPages: Sendable, Hashable {
 
     /// Whether a disk has pages in parts that are not known to be uploaded.
     fileprivate static func hasParts(on disk: String, in store: any Store) throws(StoreError) -> Bool {
-        try firstKey(below: "\(partsPrefix)/\(disk)", in: store) != nil
+        for format in Format.allCases {
+            if try firstKey(below: "\(format.rawValue)/\(disk)", in: store) != nil { return true }
+        }
+        return false
     }
 
     /// Whether the store lists pages whose output is in a disk's own files.

@@ -11,7 +11,8 @@ package final class PartOutput: Sendable {
     /// Whether some sinks keep their files on that disk.
     let hasLocalFiles: Bool
     let log: @Sendable (String) -> Void
-    let refetches: Atomic<Bool> = Atomic(false)
+    /// The features that are settling the parts of earlier engines.
+    let recoveries: Atomic<Int> = Atomic(0)
 
     package init(node: String, disk: String, hasLocalFiles: Bool, log: @escaping @Sendable (String) -> Void) {
         self.node = node
@@ -20,8 +21,8 @@ package final class PartOutput: Sendable {
         self.log = log
     }
 
-    /// Whether the engine is fetching the pages of lost WARC parts. The run must not end before that.
-    package var isRefetching: Bool { refetches.load(ordering: .acquiring) }
+    /// Whether the engine is recovering the pages of lost parts. The run must not end before that.
+    package var isRefetching: Bool { recoveries.load(ordering: .acquiring) > 0 }
 
     /// Describes a page that is about to end.
     ///

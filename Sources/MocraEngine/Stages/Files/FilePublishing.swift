@@ -6,15 +6,21 @@ import MocraFastPath
 final class FilePublishing: Feature, ResponseStage {
     private let usage: UsageGate?
     private let shards: (any SampleSink)?
+    private let uploads: SampleUploads?
 
-    init?(_ context: FeatureContext, _ usage: UsageGate?) {
+    init?(_ context: FeatureContext, _ usage: UsageGate?, _ output: PartOutput?) {
         guard context.hasStep(where: { $0.saving != nil }) else { return nil }
         self.usage = usage
         shards = context.plan.sinks.compactMap { $0 as? any SampleSink }.first
+        uploads = SampleUploads(context, output, shards)
         shards?.begin(isDurable: context.store != nil, [])
     }
 
     func addStages(to pipeline: Pipeline) { pipeline.document.append(self) }
+
+    func start(_ services: RunServices) { uploads?.start(services) }
+    func stop() async { await uploads?.parts.finish() }
+    func deliver() async throws(EngineError) { try await uploads?.parts.confirm() }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         guard let saving = attempt.saver?.saving else { return .next }
@@ -38,7 +44,9 @@ final class FilePublishing: Feature, ResponseStage {
         defer { attempt.services.endSinkWait(bytes: bytes) }
         do throws(SinkError) {
             if let sample, let shards {
-                response.noteSavedCopy(try await shards.add(sample))
+                let saved: SavedFile = try await shards.add(sample)
+                response.noteSavedCopy(saved)
+                uploads?.track(attempt, saved)
             } else {
                 response.noteSavedCopy(try await FileWriter.publish(file))
             }

@@ -96,9 +96,10 @@ struct ArchiveRefetch: Sendable {
             if let problem { uploads.output.log("\(page.url) is missing from the archive: \(problem)") }
             var moved = page
             moved.node = uploads.output.node
-            store.submit { [uploads, moved] batch, effects in
+            store.submit { [archive, uploads, moved] batch, effects in
                 part.remove(page, &batch)
-                if let warning { effects.warnings.append(warning) } else { uploads.add(moved, &batch) }
+                if let warning { return effects.warnings.append(warning) }
+                uploads.add(moved, to: archive.lastParts(on: uploads.output.disk), &batch)
             }
         }
     }
@@ -147,11 +148,11 @@ extension CrawlWarning {
     package static let archiveIncompleteCode: String = "archive_incomplete"
 
     /// Its subject is the node that was lost.
-    fileprivate static func archiveIncomplete(_ page: OutputPage, reason: String) -> CrawlWarning {
+    static func archiveIncomplete(_ page: OutputPage, reason: String) -> CrawlWarning {
         CrawlWarning(
             code: archiveIncompleteCode, subject: page.node, example: "\(page.url): \(reason)",
-            cause: "the node has not uploaded the WARC records of these pages, and they could not be fetched"
-                + " again",
+            cause: "the node has not uploaded the WARC records or tar samples of these pages, and they could"
+                + " not be fetched again",
             remedy: "start the node with its data directory, or see the other nodes' logs for the URLs")
     }
 }

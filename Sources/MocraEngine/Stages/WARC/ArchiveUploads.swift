@@ -1,7 +1,7 @@
 import MocraFastPath
 import Synchronization
 
-/// Keeps a row for each page of a shard until the WARC part with its response is in the bucket.
+/// Keeps a row for each page of a shard until the part with its response or its file is in the bucket.
 ///
 /// The row is part of the page's commit, so the shard's next owner knows what a lost disk took with it.
 ///
@@ -9,37 +9,54 @@ import Synchronization
 final class ArchiveUploads: Sendable {
     let output: PartOutput
     let store: FeatureStore
-    private let sinks: [any ArchiveUploadingSink]
+    private let context: FeatureContext
+    private let sinks: [any PageUploadingSink]
+    private let recovery: Mutex<Task<Void, Never>?> = Mutex(nil)
     /// The parts that have rows, each until its upload. They are in `queue` too.
     private let waiting: Mutex<Set<OutputPages>> = Mutex([])
     private let queue: AsyncStream<OutputPages>
     private let producer: AsyncStream<OutputPages>.Continuation
 
-    /// Nil unless a shard has archives that upload.
-    init?(_ context: FeatureContext, _ output: PartOutput?) {
-        guard let output, let store = context.store else { return nil }
-        let sinks = context.plan.sinks.compactMap { $0 as? any ArchiveUploadingSink }
-        guard !sinks.isEmpty else { return nil }
+    /// Nil unless a shard has such sinks.
+    init?(_ context: FeatureContext, _ output: PartOutput?, _ sinks: [any PageUploadingSink]) {
+        guard let output, let store = context.store, !sinks.isEmpty else { return nil }
+        self.context = context
         self.output = output
         self.store = store
         self.sinks = sinks
         (queue, producer) = AsyncStream.makeStream()
     }
 
-    /// Makes the commit that ends a page add its row.
-    func track(_ attempt: Attempt, turn: ArchivedFacts.Turn?) {
-        var page = output.page(attempt, attempt.page, store.modules)
-        page.turn = turn
-        attempt.changes.append { [self, page] batch, _ in add(page, &batch) }
-    }
-
-    /// Adds the row of a page that the archives have written. Isolation: the store thread.
-    ///
-    /// The response may be in an earlier part than the row says. That is safe, since parts upload in order.
-    func add(_ page: OutputPage, _ batch: inout StoreBatch) {
-        let pages = OutputPages(in: sinks.map(\.lastPart), on: output.disk)
+    /// Adds the row of a page that the sinks have written. Isolation: the store thread.
+    func add(_ page: OutputPage, to pages: OutputPages, _ batch: inout StoreBatch) {
         pages.put(page, &batch)
         follow(pages)
+    }
+
+    /// Gives `job` the parts that earlier engines have left unconfirmed. The run does not end before it.
+    func recover(
+        _ format: OutputPages.Format,
+        with job: @escaping @Sendable ([OutputPages]) async throws(EngineError) -> Void
+    ) {
+        let parts: [OutputPages]
+        do throws(StoreError) {
+            parts = try OutputPages.unconfirmed(format, in: store.rows)
+        } catch {
+            return context.fail(.store(error))
+        }
+        guard !parts.isEmpty else { return }
+        let hold = context.hold()
+        output.recoveries.add(1, ordering: .releasing)
+        let task = Task { [context, output] in
+            do throws(EngineError) {
+                try await job(parts)
+            } catch {
+                context.fail(error)
+            }
+            output.recoveries.subtract(1, ordering: .releasing)
+            hold.release()
+        }
+        recovery.withLock { $0 = task }
     }
 
     /// Takes over the rows of an earlier engine if their parts are in the bucket, or wait on this node.
@@ -80,6 +97,9 @@ final class ArchiveUploads: Sendable {
 
     /// Starts the upload of the open parts that have pages of this shard. Call it after the last page.
     func finish() async {
+        let task = recovery.withLock { $0.take() }
+        task?.cancel()
+        await task?.value
         await store.flush()
         for pages in waiting.withLock({ $0 }) {
             for (sink, part) in zip(sinks, pages.parts) { sink.flush(part: part) }

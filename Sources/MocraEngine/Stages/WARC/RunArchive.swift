@@ -1,5 +1,4 @@
 import MocraFastPath
-import Synchronization
 
 /// Sends a run's responses to its archives before their module sees them.
 ///
@@ -20,17 +19,16 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
     private let context: FeatureContext
     /// Nil unless a shard has archives that upload.
     private let uploads: ArchiveUploads?
-    private let refetch: Mutex<Task<Void, Never>?> = Mutex(nil)
 
     init?(_ context: FeatureContext, _ usage: UsageGate?, _ output: PartOutput?) {
         guard context.plan.recordsResponses else { return nil }
         self.usage = usage
         self.context = context
-        uploads = ArchiveUploads(context, output)
         (hold, isDurable) = (context.outputs.hold, context.store != nil)
         let configuration = context.plan.configuration
         (sinks, modules) = (context.plan.sinks.compactMap { $0 as? any ResponseSink }, context.modules)
         uploadingSinks = sinks.map { $0 as? any ArchiveUploadingSink }
+        uploads = ArchiveUploads(context, output, uploadingSinks.compactMap(\.self))
         userAgent = configuration.download.effectiveUserAgent
         acceptEncoding = configuration.download.fetch.acceptEncoding
         keepsCodings = configuration.download.archivesReceivedBodies
@@ -49,35 +47,12 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
 
     func start(_ services: RunServices) {
         guard let uploads else { return }
-        let parts: [OutputPages]
-        do throws(StoreError) {
-            parts = try OutputPages.unconfirmed(in: uploads.store.rows)
-        } catch {
-            return context.fail(.store(error))
-        }
-        guard !parts.isEmpty else { return }
         let job = ArchiveRefetch(
             archive: self, uploads: uploads, usage: usage, services: services, context: context)
-        let hold = context.hold()
-        uploads.output.refetches.store(true, ordering: .releasing)
-        let task = Task {
-            do throws(EngineError) {
-                try await job.run(parts)
-            } catch {
-                context.fail(error)
-            }
-            uploads.output.refetches.store(false, ordering: .releasing)
-            hold.release()
-        }
-        refetch.withLock { $0 = task }
+        uploads.recover(.warc) { parts throws(EngineError) in try await job.run(parts) }
     }
 
-    func stop() async {
-        let task = refetch.withLock { $0.take() }
-        task?.cancel()
-        await task?.value
-        await uploads?.finish()
-    }
+    func stop() async { await uploads?.finish() }
 
     func deliver() async throws(EngineError) { try await uploads?.confirm() }
 
@@ -94,7 +69,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         // A postponed record would be lost if the page were committed and the process then ended.
         if isDurable { hold?.release() }
         attempt.writes += add(page, attempt.services.request(for: attempt.page))
-        uploads?.track(attempt, turn: facts.turn)
+        track(attempt, turn: facts.turn)
         return .next
     }
 
@@ -112,6 +87,23 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
             download, pending: page.payload, depth: page.depth, fetchMs: facts.fetchMs, fetchedAt: .now(),
             robotsPolicy: context.politeness.pageRobots[page.payload.moduleIndex])
         return add(archived(response, facts), request)
+    }
+
+    /// The parts that have the last written page.
+    ///
+    /// A page that commits now may be in earlier ones. That is safe, since parts upload in order.
+    func lastParts(on disk: String) -> OutputPages {
+        OutputPages(in: uploadingSinks.compactMap { $0?.lastPart }, on: disk)
+    }
+
+    /// Makes the commit that ends a page add its row to the parts that wait for their upload.
+    private func track(_ attempt: Attempt, turn: ArchivedFacts.Turn?) {
+        guard let uploads else { return }
+        var page = uploads.output.page(attempt, attempt.page, uploads.store.modules)
+        page.turn = turn
+        attempt.changes.append { [self, page] batch, _ in
+            uploads.add(page, to: lastParts(on: uploads.output.disk), &batch)
+        }
     }
 
     private func archived(_ response: borrowing Response, _ facts: ArchivedFacts) -> ArchivedPage {
@@ -133,7 +125,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         // These facts have no `turn`, so a replay does not pass this response to a step.
         if let attempt {
             page.facts = facts(of: attempt).fields
-            uploads?.track(attempt, turn: nil)
+            track(attempt, turn: nil)
         }
         return add(page, request)
     }
