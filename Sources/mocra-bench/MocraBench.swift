@@ -25,7 +25,7 @@ struct MocraBench: AsyncParsableCommand {
                 name: "Crawl scenario",
                 subcommands: [
                     WebCommand.self, BroadCommand.self, SiteCommand.self, RecrawlCommand.self,
-                    RunsCommand.self,
+                    FilesCommand.self, RunsCommand.self,
                     TasksCommand.self, ClusterCommand.self, AllCommand.self,
                 ]),
             CommandGroup(
