@@ -3,7 +3,7 @@ package struct ExitError: Error {
     package static let done: Int32 = 0
     package static let failed: Int32 = 1
     package static let wrongUse: Int32 = 2
-    static let deadLetters: Int32 = 3
+    package static let deadLetters: Int32 = 3
     package static let limited: Int32 = 4
     package static let disk: Int32 = 5
     package static let interrupted: Int32 = 11

@@ -18,6 +18,7 @@ package enum RemoteArchives {
                 !isDirectory || $0.hasSuffix(".warc") || $0.hasSuffix(".warc.gz")
             }
             guard !keys.isEmpty else { throw RemoteFileError(url, "no .warc or .warc.gz object found") }
+            if !copying, !isDirectory { try store.requireObject(url, key: keys[0]) }
             guard copying else { return keys.map { ArchiveSource(url: url, key: $0) } }
             return try keys.map { key in
                 let number = copyCount.add(1, ordering: .relaxed).newValue

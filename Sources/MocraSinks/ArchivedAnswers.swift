@@ -32,6 +32,8 @@ package struct ArchivedAnswers: ~Copyable {
     /// The first ten damaged sections that were skipped, and the number of all of them.
     package private(set) var damage: [WARCError] = []
     package private(set) var damageCount = 0
+    /// Whether it has read an intact record of any type.
+    package private(set) var hasRecords: Bool = false
 
     /// - Parameters:
     ///   - offset: Where a record begins. Nil for a pass over the whole file.
@@ -66,6 +68,7 @@ package struct ArchivedAnswers: ~Copyable {
     package mutating func next() throws(WARCError) -> Answer? {
         while let entry = try nextEntry() {
             let record = entry.record
+            hasRecords = true
             switch record.kind {
             case .response, .revisit, .resource:
                 // Crawlers also store DNS lookups, logs and screenshots under these types.

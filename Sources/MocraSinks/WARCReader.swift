@@ -122,7 +122,8 @@ package struct WARCReader: ~Copyable {
         let start = isPlain ? contentOffset : memberStart
         let sharesMember = !isPlain && hasRecordBefore
         let head = try head(start)
-        if checksLength, isPlain { try checkEnd(of: start, blockBytes: head.length) }
+        var checksAfterBlock: Bool = checksLength
+        if checksLength, isPlain { checksAfterBlock = try !checkEnd(of: start, blockBytes: head.length) }
         var record = WARCRecord(fields: head.fields, block: [])
         var rest = head.length
         var tail: [UInt8] = []
@@ -130,7 +131,7 @@ package struct WARCReader: ~Copyable {
             let count = min(rest, content.count - position)
             let room = min(count, blockBytesMax - record.block.count)
             record.block += content[position..<position + room]
-            if checksLength, !isPlain {
+            if checksAfterBlock {
                 tail += content[position..<position + count].dropFirst(max(0, rest - Self.pieceBytes))
             }
             position += count
@@ -142,7 +143,7 @@ package struct WARCReader: ~Copyable {
         }
         var entry = Entry(record: record, offset: start, isCut: record.block.count < head.length)
         hasRecordBefore = true
-        if checksLength, !isPlain {
+        if checksAfterBlock {
             while content.count - position < Self.lookaheadBytes, try fill() {}
             guard Self.isRecordEnd(content[position...].prefix(Self.lookaheadBytes)) else {
                 unread(tail)
@@ -186,16 +187,17 @@ package struct WARCReader: ~Copyable {
     }
 
     /// Throws unless a plain record ends where its length says. It does not consume the block, so that an
-    /// excessive length swallows no other record.
-    private func checkEnd(of start: Int, blockBytes: Int) throws(WARCError) {
+    /// excessive length swallows no other record. Returns false for a pipe, which cannot be read ahead.
+    private func checkEnd(of start: Int, blockBytes: Int) throws(WARCError) -> Bool {
         let lastByte = off_t(contentOffset - 1 + min(blockBytes, 1 << 60))
         var bytes = [UInt8](repeating: 0, count: 1 + Self.lookaheadBytes)
         if sealed != nil { bytes = try readSealed(from: lastByte, bytesMax: bytes.count) }
         let count =
             sealed != nil ? bytes.count : unsafe pread(descriptor, &bytes, 1 + Self.lookaheadBytes, lastByte)
         if count == 0 { throw .truncated(path: path, offset: start) }
-        // A negative count means a pipe, which cannot be read ahead and is not checked.
-        guard count < 0 || Self.isRecordEnd(bytes[1..<count]) else { throw damaged(start, Self.wrongLength) }
+        guard count > 0 else { return false }
+        guard Self.isRecordEnd(bytes[1..<count]) else { throw damaged(start, Self.wrongLength) }
+        return true
     }
 
     private static func isRecordEnd(_ following: ArraySlice<UInt8>) -> Bool {
@@ -221,7 +223,7 @@ package struct WARCReader: ~Copyable {
     /// Rereading is limited to a multiple of the progress, which keeps the time linear.
     private var mayRewind: Bool { rewoundBytes <= 8 * inputOffset + (1 << 20) }
 
-    /// Puts back the end of a compressed block whose length was wrong, since other records may start in it.
+    /// Puts back the end of a block whose length was wrong, since other records may start in it.
     private mutating func unread(_ tail: [UInt8]) {
         guard mayRewind else { return }
         rewoundBytes += tail.count

@@ -55,7 +55,7 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
     @Flag(
         help: """
             Read each archive once, in bounded memory, and replay every capture. An archive that is cut off \
-            gives exit code 1.
+            gives exit code 1, and a whole one with damaged records or without items gives 3.
             """)
     var stream = false
     @Flag(help: "Add warc_record_id, warc_file, warc_offset and warc_length to each item.")
@@ -127,20 +127,25 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
                     + " \(summary.missing), module errors: \(summary.failed))")
         }
         if summary.cutOff > 0 {
-            Terminal.printError("mocra: incomplete replay (archives that are cut off: \(summary.cutOff))")
+            Terminal.printError(
+                "mocra: incomplete replay (archives that are unreadable or cut off: \(summary.cutOff))")
         }
         let dropped = summary.dropped > 0 ? ", \(HumanText.count(summary.dropped, "duplicate")) dropped" : ""
+        let noindex: String =
+            summary.noindex > 0 ? ", \(HumanText.count(summary.noindex, "noindex page")) skipped" : ""
         if !quiet {
             Terminal.printError(
                 "\(HumanText.count(summary.pages, "page")),"
-                    + " \(HumanText.count(summary.items, "item"))\(dropped)"
+                    + " \(HumanText.count(summary.items, "item"))\(dropped)\(noindex)"
             )
         }
         if summary.items == 0, module != nil, node == nil, !quiet {
             Terminal.printError(
                 "pages from another crawl go to the module's first step: choose another with --node")
         }
-        if summary.items == 0 || hasLosses || summary.cutOff > 0 { throw ExitError(ExitError.failed) }
+        guard summary.items == 0 || hasLosses || summary.cutOff > 0 else { return }
+        // A script retries a download that was cut off, but gains nothing from repeating a whole one.
+        throw ExitError(stream && summary.cutOff == 0 ? ExitError.deadLetters : ExitError.failed)
     }
 
     /// The fields of `--record-fields`, which no other field may be named after.

@@ -42,6 +42,14 @@ final class S3FileStore: RemoteFileStore {
         }
     }
 
+    func requireObject(_ url: String, key: String) throws(RemoteFileError) {
+        try Self.wait(url) { _, objects throws(AWSError) in
+            guard try await objects.head(key) == nil else { return }
+            // Unlike that to a HEAD request, this response says what is wrong.
+            _ = try await Self.range(of: key, from: 0, tag: nil, objects.client).get()
+        }
+    }
+
     /// Reads the object in ranges, so that a retry repeats no byte and a slow reader holds no connection.
     func stream(_ url: String, key: String, to pipe: FileDescriptor) throws(RemoteFileError) {
         try Self.wait(url) { _, objects throws(AWSError) in

@@ -16,6 +16,9 @@ package protocol RemoteFileStore: Sendable {
     /// Writes the URL's object to a file, or that of a key from `list`. Blocks.
     func download(_ url: String, key: String?, to file: FileDescriptor, bytesMax: Int) throws(RemoteFileError)
 
+    /// Throws unless the object of a key from `list` can be read. Blocks.
+    func requireObject(_ url: String, key: String) throws(RemoteFileError)
+
     /// Writes the object of a key from `list` to a pipe, each byte once. Blocks.
     func stream(_ url: String, key: String, to pipe: FileDescriptor) throws(RemoteFileError)
 

@@ -166,7 +166,32 @@ def test_only_a_stream_fails_on_an_archive_that_is_cut_off(lab: Lab) -> None:
     (lab.directory / "whole.warc.gz").write_bytes(first)
     replay(lab, "--stream", "--warc=cut.warc.gz", code=1)
     replay(lab, "--warc=cut.warc.gz")
-    assert "without a response" in replay(lab, "--stream", "--warc=whole.warc.gz", "--warc=-", code=1)[1]
+    assert "without a record" in replay(lab, "--stream", "--warc=whole.warc.gz", "--warc=-", code=1)[1]
+
+
+def test_a_stream_that_is_no_archive_loses_no_other(lab: Lab) -> None:
+    (lab.directory / "a.warc.gz").write_bytes(capture("/a", "a"))
+    flags = "--stream", "--warc=a.warc.gz", "--warc=-", "--warc=a.warc.gz", "-o=rows.jsonl.gz"
+    assert "not valid WARC" in replay(lab, *flags, data=b"<html>503</html>", code=1)[1]
+    assert gzip.decompress((lab.directory / "rows.jsonl.gz").read_bytes()).count(b"\n") == 2
+
+
+def test_a_whole_stream_with_losses_has_its_own_exit_code(lab: Lab) -> None:
+    assert "cut off" not in replay(lab, "--stream", "--warc=-", data=record("warcinfo", ""), code=3)[1]
+    first, second = (gzip.decompress(record("response", f"/{name}", page(name))) for name in "ab")
+    length = len(page("a"))
+    for wrong in length - 12, length + 100:
+        damaged = first.replace(b"Length: %d" % length, b"Length: %d" % wrong)
+        items, log = replay(lab, "--stream", "--warc=-", data=damaged + second, code=3)
+        assert titles(items) == ["b"] and "Content-Length" in log
+
+
+def test_every_capture_has_a_row_or_is_counted(lab: Lab) -> None:
+    blocks = {"/robots.txt": page("rules"), "/docs/robots.txt": page("docs")}
+    blocks["/draft"] = page("draft") + "<meta name=robots content=noindex>"
+    data = b"".join(record("response", path, block) for path, block in blocks.items())
+    items, log = replay(lab, "--stream", "--warc=-", data=data)
+    assert titles(items) == ["docs"] and "1 noindex page skipped" in log
 
 
 def large_archive(count: int) -> bytes:
@@ -228,3 +253,8 @@ def test_objects_are_streamed_in_ranges(lab: Lab) -> None:
     assert {row["warc_file"] for row in rows} == {f"s3://{bucket}/all/a.warc.gz"}
     faults.append(error(412, "PreconditionFailed"))
     Mocra(lab, gateway.endpoint, *flags).wait(1, "to its end")
+    written = (lab.directory / "rows.jsonl").read_bytes()
+    Mocra(lab, gateway.endpoint, *flags[:2], f"--warc=s3://{bucket}/none.warc", flags[-1]).wait(
+        2, "none.warc"
+    )
+    assert written and (lab.directory / "rows.jsonl").read_bytes() == written

@@ -190,7 +190,7 @@ def test_text_from_archives(lab: Lab) -> None:
 
     shell(lab, title, site, code=123)
     assert titles() == ["a"]
-    site.pages["/2"] = Reply(second + capture("/c", "c"))
+    site.pages["/2"] = Reply(second + gzip.compress(b"damaged") + capture("/c", "c"))
     shell(lab, title, site)
     assert titles() == ["a", "b", "c"] and sorted(site.paths) == ["/1", "/2", "/2"]
 

@@ -23,6 +23,8 @@ public struct ArchiveReplay: Sendable {
         public var damaged = 0
         /// Pages whose item was dropped as a duplicate.
         package var dropped = 0
+        /// Pages without an item, because they are marked `noindex`.
+        package var noindex: Int = 0
         /// The archives that a single pass could not read to their end.
         package var cutOff = 0
         /// The first ten messages about missing bodies, failed pages, and damaged or truncated files.
@@ -41,7 +43,6 @@ public struct ArchiveReplay: Sendable {
         fileprivate mutating func noteDamage(in answers: borrowing ArchivedAnswers) {
             damaged += answers.damageCount
             for error in answers.damage { note("\(error); skipped to the next valid record") }
-            if let truncation = answers.truncation { note(truncation.description) }
         }
 
         fileprivate mutating func add(_ other: Summary) {
@@ -49,6 +50,7 @@ public struct ArchiveReplay: Sendable {
             (missing, failed, damaged) = (
                 missing + other.missing, failed + other.failed, damaged + other.damaged
             )
+            noindex += other.noindex
             for notice in other.notices { note(notice) }
             warningTable.add(contentsOf: other.warnings)
         }
@@ -203,48 +205,59 @@ public struct ArchiveReplay: Sendable {
             }
             try await window.writeAll()
             window.summary.noteDamage(in: answers)
+            if let truncation = answers.truncation { window.summary.note(truncation.description) }
         }
         return try await window.close()
     }
 
     /// Replays every capture in one pass, and closes the sinks.
     ///
-    /// Errors: as `run`. Memory: does not grow with the input.
+    /// Errors: `SinkError`. An archive that cannot be read counts as cut off. Memory: does not grow with the
+    /// input.
     package func stream(_ sources: [ArchiveSource], to sinks: [any Sink]) async throws -> Summary {
         var window = window(to: sinks)
         defer { window.cancel() }
         var recent = RecentOriginals()
         for source in sources {
-            let input = try source.open()
-            var answers = try ArchivedAnswers(source, input)
-            var isEmpty = true
-            while let answer = try answers.next() {
-                isEmpty = false
-                recent.add(answer.record)
-                guard isPage(answer) else { continue }
-                guard let payload = recent.payload(of: answer.record) else {
-                    window.summary.warningTable.add(.revisitUnresolved(answer.record.url))
-                    continue
-                }
-                let page = Window.Page {
-                    try await replay(answer, in: source, ArchivedResponse(answer.record, payload: payload))
-                }
-                try await window.add(page, bytes: payload.blockBytes)
+            let problem: String?
+            do {
+                problem = try await stream(source, &recent, &window)
+            } catch let error as WARCError {
+                problem = error.description
             }
             try await window.writeAll()
-            window.summary.noteDamage(in: answers)
-            // A failed download looks like an empty pipe.
-            let isEmptyStream = isEmpty && source.isStream
-            if let error = input.downloadError {
-                window.summary.note("cannot read \(source.name.debugDescription) to its end: \(error)")
-            } else if isEmptyStream {
-                window.summary.note("\(source.name.debugDescription) ended without a response")
-            }
-            if input.downloadError != nil || answers.truncation != nil || isEmptyStream {
-                window.summary.cutOff += 1
-            }
+            guard let problem else { continue }
+            window.summary.note(problem)
+            window.summary.cutOff += 1
         }
         return try await window.close()
+    }
+
+    /// Returns why the archive was not read to its end, or nil.
+    private func stream(_ source: ArchiveSource, _ recent: inout RecentOriginals, _ window: inout Window)
+        async throws -> String?
+    {
+        let input = try source.open()
+        var answers = try ArchivedAnswers(source, input)
+        while let answer = try answers.next() {
+            recent.add(answer.record)
+            guard isPage(answer) else { continue }
+            guard let payload = recent.payload(of: answer.record) else {
+                window.summary.warningTable.add(.revisitUnresolved(answer.record.url))
+                continue
+            }
+            let page = Window.Page {
+                try await replay(answer, in: source, ArchivedResponse(answer.record, payload: payload))
+            }
+            try await window.add(page, bytes: payload.blockBytes)
+        }
+        try await window.writeAll()
+        window.summary.noteDamage(in: answers)
+        let name: String = source.name.debugDescription
+        if let error = input.downloadError { return "cannot read \(name) to its end: \(error)" }
+        if let truncation = answers.truncation { return truncation.description }
+        // A failed download looks like an empty pipe.
+        return !answers.hasRecords && source.isStream ? "\(name) ended without a record" : nil
     }
 
     private func window(to sinks: [any Sink]) -> Window {
@@ -309,7 +322,8 @@ public struct ArchiveReplay: Sendable {
     /// False for a response that the crawl gave to no module.
     private func isPage(_ answer: ArchivedAnswers.Answer) -> Bool {
         if let facts = answer.facts { return facts.turn != nil }
-        return !(answer.record.url?.hasSuffix("/robots.txt") ?? false)
+        guard let url = answer.record.url, url.hasSuffix("/robots.txt") else { return true }
+        return (try? WebURL(url)).map { $0.path != "/robots.txt" } ?? false
     }
 
     // MARK: One page
@@ -379,6 +393,7 @@ public struct ArchiveReplay: Sendable {
             summary.warningTable.add(contentsOf: output.warnings + response.extractionWarnings)
             summary.items += output.items.count
             summary.dropped += output.skips[.dropped] ?? 0
+            summary.noindex += output.skips[.noindex] ?? 0
             return output.items
         } catch let failure as OutputFailure {
             throw failure
@@ -403,7 +418,8 @@ extension CrawlWarning {
         CrawlWarning(
             code: "revisit_unresolved", example: HumanText.printable(url ?? ""),
             cause:
-                "revisit records were skipped, because their originals were not among the latest responses",
+                "revisit records were skipped, because their originals were large, or not among the latest"
+                + " responses",
             remedy: "for their rows, replay without --stream and with the archives that have the originals")
     }
 
