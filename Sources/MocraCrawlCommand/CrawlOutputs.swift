@@ -126,7 +126,9 @@ package struct CrawlOutputs {
         if suffix == "json", plan.outputArray != true {
             return "\(path) gets JSON Lines, one item per line; add --output-array for one JSON array"
         }
-        if suffix == "tar" { return "\(path) gets JSON Lines; tar shards are not compressed, so use .tar" }
+        if ["tar", "tgz"].contains(suffix) {
+            return "\(path) gets JSON Lines; tar shards are not compressed, so use .tar"
+        }
         guard Self.otherFormats.contains(suffix) else { return nil }
         return
             "\(path) gets JSON Lines, because mocra does not write .\(suffix); use .jsonl, .csv or .warc.gz"

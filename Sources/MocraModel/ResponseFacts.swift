@@ -3,6 +3,10 @@ import MocraFastPath
 /// The JSON document that `response:` selectors query. What is unknown, as for a cached response, is null.
 struct ResponseFacts: JSONRepresentable {
     private static let cookieField: String = "set-cookie"
+    private static let attributes: Set<String> = [
+        "", "expires", "max-age", "domain", "path", "secure", "httponly", "samesite", "partitioned",
+        "priority",
+    ]
 
     private var names: [String] = []
     private var values: [String: [String]] = [:]
@@ -61,10 +65,20 @@ struct ResponseFacts: JSONRepresentable {
         writer.endObject()
     }
 
-    /// A cookie with its name and its attributes. One without `=` has only a value.
+    /// A cookie with its name and its attributes. Anything else may be part of a value: some servers quote a
+    /// semicolon, or join cookies with commas.
     private static func masked(_ cookie: String) -> String {
-        let pair = cookie.utf8.prefix { $0 != UInt8(ascii: ";") }
-        let name = pair.firstIndex(of: UInt8(ascii: "=")).map { Array(pair[...$0]) } ?? []
-        return String(decoding: name + Array("***".utf8) + cookie.utf8.dropFirst(pair.count), as: UTF8.self)
+        let parts: [ArraySlice<UInt8>] = Array(cookie.utf8).split(
+            separator: UInt8(ascii: ";"), omittingEmptySubsequences: false)
+        return parts.enumerated().map { index, part -> String in
+            let name: String = String(decoding: part.prefix { $0 != UInt8(ascii: "=") }, as: UTF8.self)
+            let isAttribute: Bool = index > 0 && attributes.contains(name.lowercased().filter { $0 != " " })
+            let rest: ArraySlice<UInt8> = isAttribute ? part.drop { $0 != UInt8(ascii: ",") } : part
+            guard let equals = rest.firstIndex(of: UInt8(ascii: "=")) else {
+                // A cookie without `=` has only a value.
+                return isAttribute ? String(decoding: part, as: UTF8.self) : "***"
+            }
+            return String(decoding: part[...equals], as: UTF8.self) + "***"
+        }.joined(separator: ";")
     }
 }

@@ -63,6 +63,11 @@ public struct SiteField: Sendable {
 
     var readsMarkup: Bool { expression.readsMarkup }
 
+    /// Whether it describes the response and not its body, and so also suits a redirect or an error.
+    var readsFacts: Bool {
+        if case .response = expression.steps[0] { true } else { false }
+    }
+
     private func applies(to page: borrowing Response) -> Bool {
         let type = page.contentType
         switch expression.steps[0] {
@@ -72,6 +77,17 @@ public struct SiteField: Sendable {
         case .regex, .js: return type?.isText ?? true
         case .header, .rel, .response, .chain: return true
         }
+    }
+}
+
+extension [SiteField] {
+    /// The values of the `response:` fields, for a response that is not parsed as a page.
+    func facts(of response: borrowing Response) -> [SiteFieldValue] {
+        var values: [SiteFieldValue] = []
+        for field in self where field.readsFacts { values.append(field.value(in: response)) }
+        // A chained selector that fails leaves its field null. The item reports the response's own problem.
+        if !values.isEmpty { _ = response.takeExtractionFault() }
+        return values
     }
 }
 

@@ -90,8 +90,9 @@ package struct FileName: Sendable {
     /// The usual extension of its media type, or else of its own extension. Nil if neither is well known.
     var knownExtension: String? {
         let own = suffix.split(separator: ".").last?.lowercased() ?? ""
+        let essence: String? = mediaType.map { String($0.prefix { $0 != ";" }) }
         let type =
-            FileType.withMediaType(mediaType.map { String($0.prefix { $0 != ";" }) })
+            FileType.withMediaType(["image/jpg", "image/pjpeg"].contains(essence) ? "image/jpeg" : essence)
             ?? FileType.all.first { $0.extensions.contains(own) }
         return type?.extensions[0]
     }

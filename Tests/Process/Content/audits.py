@@ -63,6 +63,22 @@ def test_headers_are_joined_and_cookies_masked(lab: Lab) -> None:
     assert "hush" not in json.dumps(items) and items["/"]["facts"]["tls_version"] is None
 
 
+def test_joined_and_quoted_cookies_are_masked(lab: Lab) -> None:
+    date = "Expires=Wed, 21 Oct 2026 07:28:00 GMT"
+    headers = {"Set-Cookie": f"a=hush; {date}, b=hush; Secure, c=hush; {date}", "set-cookie": 'd="hush;hush"'}
+    items, _ = crawl(lab, Site(lab, {"/": Reply("<p>", headers=headers)}), FACTS)
+    expected = [f"a=***; {date}, b=***; Secure, c=***; {date}", "d=***;***"]
+    assert items["/"]["facts"]["headers"]["set-cookie"] == expected
+
+
+def test_a_listed_error_has_its_facts(lab: Lab) -> None:
+    flags = "--from=-", "--list", *FAST, FACTS, "--select=text=regex:.+"
+    site = Site(lab, {"/": links()})
+    done = run(lab, "crawl", *flags, input=f"{site.url}/\n{site.url}/gone")
+    (row,) = [row for row in map(json.loads, done.stdout.splitlines()) if row["status"] == 404]
+    assert row["facts"]["address"] == "127.0.0.1" and "text" not in row
+
+
 def test_unknown_facts_are_null(lab: Lab) -> None:
     site = Site(lab, {"/": article("bees")})
     crawl(lab, site, "--no-state", FACTS, "--cache=cache", "--cache-ttl=1h", "-o=a.warc")

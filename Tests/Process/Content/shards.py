@@ -205,6 +205,14 @@ def test_a_later_pass_adds_a_changed_file_under_a_new_key(lab: Lab) -> None:
     assert found[row["key"]][1]["sha256"] == sha256(PNG + b"new")
 
 
+def test_a_file_in_another_shard_is_no_change(lab: Lab) -> None:
+    listed(lab, {"/photo": Reply(b"\xff\xd8\xffphoto", "image/jpg")})
+    for _ in range(2):
+        run(lab, *LIST, "-o=files.tar", "--rotate=1GB", "--changes")
+    (row,) = [row for path in lab.directory.glob("rows-*.jsonl") for row in read_items(path)]
+    assert row["path"].endswith(".jpg")
+
+
 def test_a_document_in_a_shard_has_its_text(lab: Lab) -> None:
     if not shutil.which("pdftotext"):
         raise Skip("pdftotext is not installed: run scripts/bootstrap --test")

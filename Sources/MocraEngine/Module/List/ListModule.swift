@@ -53,7 +53,7 @@ package struct ListModule: Module {
     package var workflow: Workflow {
         var node = ErasedNode(page)
         node.rules = StepRules(saving: page.features?.saving, readsPDFs: page.features?.content != nil)
-        let rows = ListStep.wrap(node, columns: columns)
+        let rows = ListStep.wrap(node, columns: columns, fields: page.fields)
         return Workflow(nodes: ListLinks(page.features)?.steps(after: rows) ?? [rows])
     }
 

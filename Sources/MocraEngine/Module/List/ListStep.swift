@@ -11,8 +11,12 @@ enum ListStep {
             "error", "message", "fetch_ms", "fetched_at",
         ]
 
-    /// - Parameter inner: Emits at most one item for a page, whose fields join the row.
-    static func wrap(_ inner: ErasedNode, columns: ListColumns = ListColumns()) -> ErasedNode {
+    /// - Parameters:
+    ///   - inner: Emits at most one item for a page, whose fields join the row.
+    ///   - fields: Those that describe the response also join the row of an error.
+    static func wrap(_ inner: ErasedNode, columns: ListColumns = ListColumns(), fields: [SiteField] = [])
+        -> ErasedNode
+    {
         var node = inner
         node.rules = StepRules(
             reach: .listInput, saving: inner.rules?.saving, readsPDFs: inner.rules?.readsPDFs ?? false)
@@ -24,7 +28,7 @@ enum ListStep {
         node.handleStatus = { response, _ in
             // The redirect's target continues the input.
             if response.redirectTarget != nil, response.failure == nil { return NodeOutput() }
-            return .items([ListRow(response, columns)])
+            return .items([ListRow(response, columns, facts: fields.facts(of: response))])
         }
         node.handleFailure = { failure, request, context in
             .items([ListRow(failure, of: request, context, columns)])
@@ -52,9 +56,11 @@ private struct ListRow: JSONRepresentable {
     private let failure: FetchFailure?
     private let fetchMs: Int
     private let fetchedAt: WallClockInstant
+    private let facts: [SiteFieldValue]
 
-    init(_ response: borrowing Response, _ columns: ListColumns) {
+    init(_ response: borrowing Response, _ columns: ListColumns, facts: [SiteFieldValue] = []) {
         self.columns = columns
+        self.facts = facts
         url = response.url
         redirectChain = response.redirectChain
         failure = response.failure
@@ -73,6 +79,7 @@ private struct ListRow: JSONRepresentable {
         redirectChain = context.redirectChain
         self.failure = failure
         answer = nil
+        facts = []
         input = Self.input(of: request, redirectChain)
         (fetchMs, fetchedAt) = (context.fetchMs, context.at)
     }
@@ -118,6 +125,7 @@ private struct ListRow: JSONRepresentable {
         }
         writer.field("fetch_ms", fetchMs)
         writer.field("fetched_at", fetchedAt.description)
+        for fact in facts { fact.write(to: &writer) }
         writer.endObject()
     }
 

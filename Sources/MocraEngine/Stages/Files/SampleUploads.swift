@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// Follows a sharded run's files until their tar shard is in the bucket, and queues those of a lost one again.
+/// Follows a sharded run's files until their tar shard is in the bucket, and requeues those of a lost one.
 ///
 /// Unlike the page of a lost WARC record, such a file gets a second item, because the first names the lost
 /// tar shard.

@@ -57,6 +57,10 @@ struct HistoryPass: Sendable {
         }
         var noise = Self.siteNoise + Self.siteContent + (module.changes?.ignoredFields ?? [])
         if module.isList { noise += ListStep.inputFieldNames }
+        if module.nodes.contains(where: { $0.rules?.saving?.fillsShards == true }) {
+            // Each pass may put the same file in another shard.
+            noise += SavedFile.sampleFieldNames + ["path"]
+        }
         ignoredNames = module.listsPages ? Set(noise).subtracting(module.selectedFields) : []
         rules = module.changes?.rules ?? ComparisonRules()
     }
