@@ -10,7 +10,7 @@ struct FilesCommand: Benchmark {
             program other than mocra.
 
             Examples:
-              mocra-bench files --directory /mnt/data --save files.json
+              mocra-bench files --save files.json
               mocra-bench files --only tar --files 100000 --file-kib 200
             """)
 
