@@ -18,7 +18,6 @@ from Commands.support import preloading
 from Content.content import pdf
 from Content.sites import FAST, Lab, Reply, Site, Skip, links, read_items, reader, run, start, wait_until
 from harness import ROOT
-from Jobs.support import Fleet
 from serving import Gate
 from Sinks.s3 import Mocra
 from Sinks.s3_servers import Gateway, MinIO, error
@@ -149,12 +148,6 @@ def test_refusals(lab: Lab, message: str, flags: list[str]) -> None:
     assert done.returncode and message in done.stderr.decode(), done.stderr
 
 
-def test_a_node_refuses_a_job_with_shards(lab: Lab) -> None:
-    site, fleet = Site(lab, {}), Fleet(lab, {"jobs": {"prefixes": ["s3://bucket/"]}})
-    done = fleet.submit(site.url, "-o", "s3://bucket/files.tar")
-    assert done.returncode == 2 and "does not write tar shards" in done.stderr and not site.paths, done.stderr
-
-
 def interrupted(lab: Lab, count: int = 12) -> tuple[Site, Path]:
     site = listed(lab, images(count))
     run(lab, *LIST, "-o=files.tar", "--max-pages=6", code=4)
@@ -210,6 +203,14 @@ def test_a_later_pass_adds_a_changed_file_under_a_new_key(lab: Lab) -> None:
     found = samples(lab.directory / "files.tar")
     assert len(found) == 3 and row["key"].endswith("-2") and row["key"][:-2] in found
     assert found[row["key"]][1]["sha256"] == sha256(PNG + b"new")
+
+
+def test_a_file_in_another_shard_is_no_change(lab: Lab) -> None:
+    listed(lab, {"/photo": Reply(b"\xff\xd8\xffphoto", "image/jpg")})
+    for _ in range(2):
+        run(lab, *LIST, "-o=files.tar", "--rotate=1GB", "--changes")
+    (row,) = [row for path in lab.directory.glob("rows-*.jsonl") for row in read_items(path)]
+    assert row["path"].endswith(".jpg")
 
 
 def test_a_document_in_a_shard_has_its_text(lab: Lab) -> None:
