@@ -278,16 +278,19 @@ struct SitePage: Node, SitemapReadingNode {
     func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         try await features?.links?.recordResult(of: response, context)
         try await features?.noteStatus(of: response)
+        let facts: [SiteFieldValue] = fields.facts(of: response)
         if let target = response.redirectTarget {
             // A browser never shows a redirect's body, so its title and links are ignored.
             let location = response.rendering == nil ? target : response.routed(target)
-            return .items([SiteItem(response, title: nil, location: location.href)])
+            return .items([SiteItem(response, title: nil, location: location.href, fields: facts)])
         }
         if (300..<400).contains(response.status), let location = response.header("location") {
             // The target cannot be fetched, but the item still reports it.
-            return .items([SiteItem(response, title: nil, location: location)])
+            return .items([SiteItem(response, title: nil, location: location, fields: facts)])
         }
-        return .items([SiteItem(response, title: response.title, links: response.scan.links.count)])
+        return .items([
+            SiteItem(response, title: response.title, links: response.scan.links.count, fields: facts)
+        ])
     }
 
     func handleFailure(
