@@ -116,7 +116,7 @@ private enum WorkflowGuide {
 struct WorkflowGuideTests {
     @Test func `the workflow guide's examples match compiled code, and its module is valid`() throws {
         let folder = TestData.packageRoot
-        let code = try readText(folder + "/Tests/MocraEngineTests/WorkflowGuide.swift").replacing(
+        let code = try readText(folder + "/Tests/MocraEngineTests/Guides/WorkflowGuide.swift").replacing(
             "\n    ", with: "\n")
         let text = try readText(folder + "/docs/guides/workflows.md")
         let blocks = text.split(separator: "\n```swift\n").dropFirst().map { $0.split(separator: "\n```")[0] }

@@ -47,7 +47,7 @@ struct GuideExampleTests {
         arguments: ["scheduling", "network-sinks"])
     func isCompiled(_ guide: String) throws {
         let folder = TestData.packageRoot
-        let code = try readText(folder + "/Tests/MocraEngineTests/GuideExamples.swift")
+        let code = try readText(folder + "/Tests/MocraEngineTests/Guides/GuideExamples.swift")
             .replacing("\n        ", with: "\n")
         let text = try readText(folder + "/docs/guides/\(guide).md")
         let blocks = text.split(separator: "\n```swift\n").dropFirst().map { $0.split(separator: "\n```")[0] }
