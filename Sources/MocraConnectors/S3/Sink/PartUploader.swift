@@ -26,6 +26,8 @@ struct SealedPart: Sendable {
 final class PartUploader: Sendable {
     private struct State {
         var names: PartNames?
+        /// Set if the spool's ledger has parts of an earlier writer, whose manifest lists them already.
+        var partialManifestKey: String?
         var isShared = false
         var misfits = (count: 0, column: "")
         /// The sealed parts in upload order. A part stays first until its upload has finished.
@@ -146,6 +148,7 @@ final class PartUploader: Sendable {
         for file in try spool.files() where file.hasSuffix(PartEncoder.outputSuffix) {
             try spool.remove(file)
         }
+        state.withLock { $0.partialManifestKey = names.partialManifestKey }
         // The waiting WARC parts of a sharded run keep the names of their files.
         if isShared { names.writer = Self.randomToken() }
         if context.continuesUnsharded { names.hasPlainParts = true }
@@ -409,8 +412,8 @@ final class PartUploader: Sendable {
         var manifest = Manifest(own, names, destination, missingNodes: [])
         manifest.complete = false
         do throws(AWSError) {
-            try await objects.put(
-                names.partialManifestKey, manifest.jsonLine, type: "application/json", isOptional: true)
+            let key = state.withLock { $0.partialManifestKey } ?? names.partialManifestKey
+            try await objects.put(key, manifest.jsonLine, type: "application/json", isOptional: true)
         } catch {
             // A bucket that lets no object be replaced still gets all parts, and the final manifest.
             try Task.checkCancellation()
