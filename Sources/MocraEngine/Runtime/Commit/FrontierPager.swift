@@ -64,7 +64,8 @@ struct FrontierPager {
                 // It may be settled by now.
                 if windows.holds(key) { restore(rows[index], &frontier) }
             } else if rows[index].isUrgent || rows[index].isRedirect {
-                if rows[index].isUrgent ? windows.foundUrgent(key) : windows.found(key) {
+                let mayWait = rows[index].mayWait
+                if rows[index].isUrgent ? windows.foundUrgent(key, mayWait: mayWait) : windows.found(key) {
                     load(rows[index], &frontier)
                 } else if rows[index].isRedirect {
                     query.readings += windows.expediteIfRoom(key.host)
