@@ -178,7 +178,8 @@ struct DeclaredCommandTests {
         let command = "cd \"$1\" && exec \"$2\" new titles"
         let arguments = ["-c", command, "new", directory.path, try Mocra.binary()]
         expectEnded(try await run("/bin/sh", arguments, withinMs: 60_000), ExitCode.done)
-        let compiled = try readText(TestData.packageRoot + "/Tests/MocraEngineTests/Guides/NewPackageTests.swift")
+        let compiled = try readText(
+            TestData.packageRoot + "/Tests/MocraEngineTests/Guides/NewPackageTests.swift")
         for file in [
             "Sources/titles/Spider.swift", "Sources/titles/Main.swift", "Tests/titlesTests/SpiderTests.swift",
         ] {

@@ -89,7 +89,8 @@ struct ExtractionGuideTests {
             let text = try String(contentsOfFile: TestData.packageRoot + path, encoding: .utf8)
             return text.split(separator: "\n").map { $0.trimmingCharacters(in: .whitespaces) }
         }
-        let here = try lines("/Tests/MocraEngineTests/Guides/ExtractionGuideTests.swift").joined(separator: "\n")
+        let here = try lines("/Tests/MocraEngineTests/Guides/ExtractionGuideTests.swift").joined(
+            separator: "\n")
         var code: [String]?
         var count = 0
         for line in try lines("/docs/guides/extraction.md") {
