@@ -244,7 +244,7 @@ package struct CrawlJobCompiler: JobCompiler {
         if let wider = job.plan.wider(
             than: before.plan, configuration: { Self.configuration(of: $0, in: place) })
         {
-            Terminal.printError("\(wider) brings back no URL that the run has skipped")
+            Terminal.printError("\(wider) brings back no URL that the run has skipped without queuing it")
         }
         var changed = earlier
         changed.plan = try Stored(job).encoded()

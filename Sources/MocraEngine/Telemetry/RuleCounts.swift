@@ -55,6 +55,8 @@ enum RuleEvidence: String {
     case otherSeeds = "other_seeds"
     /// Seeds that match an exclude pattern.
     case excludedSeeds = "excluded_seeds"
+    /// Whether any page but a seed was fetched that matches an include pattern.
+    case includedPage = "included_page"
     case listedSitemaps = "listed_sitemaps"
     case endedSitemaps = "ended_sitemaps"
     /// Links that differed only in their queries, and lost those.

@@ -39,7 +39,9 @@ package struct RunVerdict {
 
     private var unmatchedIncludes: CrawlWarning? {
         let refusals: RuleCount = rules[.include, ""]
-        guard refusals.refused > 0, rules.all(.include).allSatisfy({ $0.matched == 0 }) else { return nil }
+        guard refusals.refused > 0, rules[.includedPage].matched == 0,
+            rules.all(.include).allSatisfy({ $0.matched == 0 })
+        else { return nil }
         return CrawlWarning(
             code: "include_unmatched", count: refusals.refused, example: refusals.example,
             cause: "no link matched an include pattern, so none was followed",

@@ -63,6 +63,15 @@ def test_ordinary_rules_pass_the_strict_check(lab, flags):
     assert not summary["warnings"]
 
 
+@pytest.mark.parametrize(("pattern", "expected"), [("/b/", {}), ("/none/", {"include_unmatched": 4})])
+def test_a_later_include_pattern_is_judged_by_the_queued_urls(lab, pattern, expected):
+    pages = {path: links() for path in ("/a/1", "/a/2", "/b/1", "/b/2")}
+    site = Site(lab, pages | {"/": links(*pages)})
+    crawl(lab, site, *STATE, "--max-pages", "1", code=4)
+    done = run(lab, "crawl", "--resume", "state", "--max-pages", "100", "--include", pattern, "--json")
+    assert warnings(json.loads(done.stdout)) == expected
+
+
 def test_links_that_leave_the_scope_pass_the_strict_check(lab):
     crawl(lab, Site(lab, {"/": links("http://127.0.0.2:9/", "http://127.0.0.2:9/a")}), "--strict")
 
