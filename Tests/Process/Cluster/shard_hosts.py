@@ -47,6 +47,9 @@ def test_a_shard_waits_for_a_failing_robots_txt_only_while_others_work(lab):
     def serve(request):
         requests[request.host] += 1
         if request.path == "/robots.txt":
+            if request.host in SICK:
+                # A shard tells the others of its progress once a second.
+                wait_until("two seconds of other work", lambda: requests["well.localhost"] >= 8)
             is_down = request.host.startswith("dead") or request.host in SICK and requests[request.host] <= 2
             return Reply(status=503 if is_down else 404)
         served.add(request.host)
