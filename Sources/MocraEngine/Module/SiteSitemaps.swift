@@ -148,14 +148,25 @@ struct SiteSitemap: Node {
     static func listFormat(of response: borrowing Response) -> SitemapFormat? {
         // Every page of a site crawl comes here.
         let isPage = response.download.withBodyStart { body in
-            unsafe body.withUnsafeBytes { raw in
-                let bytes = unsafe Span<UInt8>(_unsafeBytes: raw)
-                let start = bytes.skippingWhitespace(from: 0)
-                return bytes.hasPrefix(ignoringCase: "<!doctype html", at: start)
-                    || bytes.hasPrefix(ignoringCase: "<html", at: start)
-            }
+            unsafe body.withUnsafeBytes { beginsLikePage(unsafe Span<UInt8>(_unsafeBytes: $0)) }
         }
         return isPage ? nil : searchListFormat(of: response)
+    }
+
+    /// Whether the first tag is a page's, after any byte order mark, comments and XML declaration.
+    static func beginsLikePage(_ body: Span<UInt8>) -> Bool {
+        let bytes = body.extracting(first: XMLList.headBytes)
+        var start = bytes.skippingWhitespace(from: bytes.hasPrefix(ignoringCase: "\u{FEFF}") ? 3 : 0)
+        while bytes.hasPrefix(ignoringCase: "<!--", at: start)
+            || bytes.hasPrefix(ignoringCase: "<?", at: start)
+        {
+            let end: StaticString = bytes[start + 1] == UInt8(ascii: "?") ? "?>" : "-->"
+            while start < bytes.count, !bytes.hasPrefix(ignoringCase: end, at: start) { start += 1 }
+            start = bytes.skippingWhitespace(from: start + end.utf8CodeUnitCount)
+        }
+        return bytes.hasPrefix(ignoringCase: "<!doctype html", at: start)
+            || bytes.hasPrefix(ignoringCase: "<html", at: start)
+            || bytes.hasPrefix(ignoringCase: "<head>", at: start)
     }
 
     @inline(never)

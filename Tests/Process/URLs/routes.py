@@ -18,6 +18,7 @@ LISTS = {
     "atom": ("text/xml", '<feed xml:base="{0}"><entry><link href="#top"/></entry></feed>'),
     "json": ("application/json", '{{"version":"https://jsonfeed.org/version/1","items":[{{"url":"{0}"}}]}}'),
     "notice": ("text/html", '<br><b>Notice</b>: x<br><rss><item><link href="feed:{0}"/></item></rss>'),
+    "commented": ("text/xml", '\ufeff<?xml?><!-- <html> --><rss><item><link href="{0}"/></item></rss>'),
     "sitemap": ("application/xml", "<urlset><url><loc>{0}</loc></url></urlset>"),
     "opml": ("text/x-opml", '<opml><body><outline htmlUrl="{0}"/></body></opml>'),
 }
