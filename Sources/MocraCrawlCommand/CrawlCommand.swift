@@ -130,6 +130,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             var configuration = try plan.engineConfiguration(over: try plan.settings(), state: state?.path)
             if storage.restartOutputs { configuration.store.restartsOutputs = true }
             try plan.warnAboutSpiderPoliteness(configuration)
+            try plan.recordReach(configuration)
             configuration.frontier.warnAboutUnmatchableIncludes()
             let pipe = plan.pipe(of: list)
             let seedFiles = try pipe == nil ? plan.openSeedFiles(adding: &list, in: state?.path) : []
@@ -268,7 +269,8 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             state.keepsHistory = true
             plan.continuesArchives = true
         }
-        guard earlier.isFinished || state.keepsHistory else {
+        // A crawl that was refused at its start has no store, and so nothing to resume.
+        guard earlier.isFinished || state.keepsHistory || !CrawlState.exists(path) else {
             throw ExitError(
                 ExitError.wrongUse,
                 "\(path) holds a crawl that is not finished: run `mocra crawl --resume \(path)`, start"

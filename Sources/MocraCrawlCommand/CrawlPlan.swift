@@ -101,6 +101,8 @@ package struct CrawlPlan: Codable, Equatable {
     var resolve: String?
     /// The options that only set a key and have no field above, by name.
     var keyOptions: [String: String]?
+    /// Nil if no file has a say in it.
+    var reach: CrawlReach?
 
     var outputs: [String] { output == nil && checksLinks ? [] : [output ?? "-"] + (moreOutputs ?? []) }
 

@@ -154,20 +154,6 @@ extension CrawlPlan {
         configuration.frontier.excludeLists += excludeLists.orEmpty
     }
 
-    /// The flag or key that may make this plan admit URLs that `earlier` refused; nil if there is none.
-    ///
-    /// - Parameter configuration: A plan's effective settings. Nil if they can no longer be read.
-    func wider(than earlier: CrawlPlan, configuration: (CrawlPlan) -> EngineConfiguration?) -> String? {
-        if allowHost.count > earlier.allowHost.count { return "--allow-host" }
-        guard let before = configuration(earlier), let now = configuration(self) else { return nil }
-        // A file that is gone had patterns that no other has.
-        let key = now.widenedKey(since: before) { (try? PatternList(path: $0).texts) ?? [$0] }
-        guard let key else { return nil }
-        let (job, old) = (CrawlJob(plan: self), CrawlJob(plan: earlier))
-        return JobOption.all.first { $0.changedKey == key && $0.value(in: job) != $0.value(in: old) }?.flag
-            ?? key
-    }
-
     private static func set(_ text: String, in configuration: inout EngineConfiguration) throws {
         let (key, value) = setting(text)
         guard let value else {

@@ -221,3 +221,33 @@ def test_a_resume_with_wider_settings_says_so(lab, first, second, name):
     crawl(lab, manual(lab), *first.split(), "--max-pages", "2", *STATE, code=4)
     said = run(lab, "crawl", "--resume", "state", "--max-pages", "100", *second.split()).stderr
     assert f"{name} " in said if name else "--fresh" not in said
+
+
+@pytest.mark.parametrize(
+    ("flag", "first", "second", "name"),
+    [
+        ("--exclude-from", "/blog/\n/files/", "/blog/", "frontier.exclude"),
+        ("--exclude-from", "/blog/", "# Reordered\n/files/\n/blog/", None),
+        ("--include-from", "/docs/", "/docs/\n/blog/", "frontier.include"),
+        ("--config", "[frontier]\nexclude = ['/blog/']", "", "frontier.exclude"),
+        ("--config", "[frontier]\nmax_depth = 2", "[frontier]\nmax_depth = 5", "frontier.max_depth"),
+        ("--config", "[frontier]\nmax_depth = 5", "[frontier]\nmax_depth = 5\nexclude = ['a b']", None),
+    ],
+)
+def test_a_resume_notices_that_an_edited_file_is_wider(lab, flag, first, second, name):
+    file = lab.directory / "rules.toml"
+    file.write_text(first)
+    crawl(lab, manual(lab), flag, file.name, "--max-pages", "1", *STATE, code=4)
+    file.write_text(second)
+    resume = ["crawl", "--resume", "state", "--max-pages", "100"]
+    said = run(lab, *resume).stderr
+    assert f"mocra: {name} " in said if name else "skipped earlier" not in said
+    assert "skipped earlier" not in run(lab, *resume).stderr
+
+
+@pytest.mark.parametrize("flag", ["--exclude-from", "--block-list"])
+def test_a_crawl_that_a_bad_file_has_stopped_at_its_start_can_be_run_again(lab, flag):
+    site = manual(lab)
+    run(lab, "crawl", site.url, *FAST, *STATE, flag, "rules", code=2)
+    (lab.directory / "rules").write_text("example.test\n")
+    assert "/" in crawl(lab, site, flag, "rules", *STATE)[0]
