@@ -70,9 +70,9 @@ let package = Package(
         .trait(name: "Lifecycle", description: "MocraClientLifecycle.", enabledTraits: ["Client"]),
         .trait(name: "NIO", description: "MocraClientNIO.", enabledTraits: ["Client"]),
         .trait(name: "Observability", description: "MocraFastPathObservability.", enabledTraits: ["Client"]),
-        .trait(
-            name: "Full", description: "Every product.",
-            enabledTraits: ["Client", "Lifecycle", "NIO", "Observability"]),
+        // It does not enable the adapters' traits. SwiftPM would pass those to the compiler in a random
+        // order, and so compile every module again whenever it plans a build.
+        .trait(name: "Full", description: "Every product.", enabledTraits: ["Client"]),
         .trait(name: "Macros", description: "The @MessagePack macro, which needs swift-syntax."),
         .default(enabledTraits: ["Full"]),
     ],
@@ -527,12 +527,13 @@ let targetTraits = [
 ]
 for target in package.targets {
     let trait = targetTraits[target.name] ?? "Full"
+    let traits: Set<String> = trait == "Macros" ? [trait] : [trait, "Full"]
     target.dependencies = target.dependencies.map { dependency in
         switch dependency {
         case .productItem(let name, let package?, _, _):
-            .product(name: name, package: package, condition: .when(traits: [trait]))
+            .product(name: name, package: package, condition: .when(traits: traits))
         case .byNameItem(let name, _) where systemLibraries.contains(name):
-            .target(name: name, condition: .when(traits: [trait]))
+            .target(name: name, condition: .when(traits: traits))
         case .byNameItem("MocraMacros", _): .target(name: "MocraMacros", condition: .when(traits: ["Macros"]))
         default: dependency
         }
