@@ -127,11 +127,8 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         printProgress(of: &options)
         options.hostOrders = try state.map { HostOrders(try CrawlOverrides(state: $0.path).read()) }
         do {
-            var configuration = try plan.engineConfiguration(over: try plan.settings(), state: state?.path)
-            if storage.restartOutputs { configuration.store.restartsOutputs = true }
-            try plan.warnAboutSpiderPoliteness(configuration)
+            let configuration: EngineConfiguration = try checkedConfiguration(of: plan, in: state)
             try plan.recordReach(configuration)
-            configuration.frontier.warnAboutUnmatchableIncludes()
             let pipe = plan.pipe(of: list)
             let seedFiles = try pipe == nil ? plan.openSeedFiles(adding: &list, in: state?.path) : []
             options.domainRanks = list.takeRanks()
@@ -175,6 +172,16 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         }
         plan.warnAboutIdleCache()
         return (engine, options, plan, state)
+    }
+
+    /// The engine's settings. Prints warnings about those that cannot work as intended.
+    private func checkedConfiguration(of plan: CrawlPlan, in state: CrawlState?) throws -> EngineConfiguration
+    {
+        var configuration = try plan.engineConfiguration(over: try plan.settings(), state: state?.path)
+        if storage.restartOutputs { configuration.store.restartsOutputs = true }
+        try plan.warnAboutSpiderPoliteness(configuration)
+        configuration.frontier.warnAboutUnmatchableIncludes()
+        return configuration
     }
 
     /// The plan, its state directory, and whether it resumes a crawl that is stored there.
@@ -269,8 +276,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             state.keepsHistory = true
             plan.continuesArchives = true
         }
-        // A crawl that was refused at its start has no store, and so nothing to resume.
-        guard earlier.isFinished || state.keepsHistory || !CrawlState.exists(path) else {
+        guard earlier.isFinished || state.keepsHistory else {
             throw ExitError(
                 ExitError.wrongUse,
                 "\(path) holds a crawl that is not finished: run `mocra crawl --resume \(path)`, start"
@@ -332,6 +338,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             summary = try await engine.run(options)
         } catch {
             await progress.end()
+            try state?.forgetIfRefused(error)
             if areOutputsRefused.callback == true, let state {
                 try state.restorePaths(in: plan)
                 switch error {

@@ -67,6 +67,7 @@ extension CrawlPlan {
         }
         guard let key = byFlags else {
             return earlier.reach.flatMap { (try? CrawlReach(now))?.widenedKey(since: $0) }
+                .map { "\($0) (from an edited file)" }
         }
         let (job, old) = (CrawlJob(plan: self), CrawlJob(plan: earlier))
         return JobOption.all.first { $0.changedKey == key && $0.value(in: job) != $0.value(in: old) }?.flag

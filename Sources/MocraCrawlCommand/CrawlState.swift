@@ -140,6 +140,13 @@ package final class CrawlState {
         try write(plan, home: previous.home)
     }
 
+    /// Removes the plan of a crawl whose settings were refused before it had a store. It has nothing to
+    /// resume, and the corrected command should not need `--fresh`.
+    func forgetIfRefused(_ error: EngineError) throws {
+        guard error.exitCode == ExitError.wrongUse, previous == nil, !Self.exists(path) else { return }
+        try remove(planPath)
+    }
+
     /// Earlier versions stored nothing about an archive, so only its files tell where it continues.
     func requireUnrecordedArchives(_ archives: [String]) throws {
         guard let stored = try plan(), stored.home == nil, try incarnation() == nil else { return }

@@ -231,7 +231,7 @@ def test_a_resume_with_wider_settings_says_so(lab, first, second, name):
         ("--include-from", "/docs/", "/docs/\n/blog/", "frontier.include"),
         ("--config", "[frontier]\nexclude = ['/blog/']", "", "frontier.exclude"),
         ("--config", "[frontier]\nmax_depth = 2", "[frontier]\nmax_depth = 5", "frontier.max_depth"),
-        ("--config", "[frontier]\nmax_depth = 5", "[frontier]\nmax_depth = 5\nexclude = ['a b']", None),
+        ("--config", "[frontier]\nmax_depth = 5", "[frontier]\nmax_depth = 5\nexclude = ['a,b']", None),
     ],
 )
 def test_a_resume_notices_that_an_edited_file_is_wider(lab, flag, first, second, name):
@@ -241,7 +241,7 @@ def test_a_resume_notices_that_an_edited_file_is_wider(lab, flag, first, second,
     file.write_text(second)
     resume = ["crawl", "--resume", "state", "--max-pages", "100"]
     said = run(lab, *resume).stderr
-    assert f"mocra: {name} " in said if name else "skipped earlier" not in said
+    assert f"mocra: {name} (from an edited file) " in said if name else "skipped earlier" not in said
     assert "skipped earlier" not in run(lab, *resume).stderr
 
 
@@ -251,3 +251,10 @@ def test_a_crawl_that_a_bad_file_has_stopped_at_its_start_can_be_run_again(lab, 
     run(lab, "crawl", site.url, *FAST, *STATE, flag, "rules", code=2)
     (lab.directory / "rules").write_text("example.test\n")
     assert "/" in crawl(lab, site, flag, "rules", *STATE)[0]
+
+
+def test_an_unfinished_crawl_that_has_lost_its_store_is_not_replaced(lab):
+    site = manual(lab)
+    crawl(lab, site, "--max-pages", "2", *STATE, code=4)
+    (lab.directory / "state/store").rename(lab.directory / "moved")
+    assert "not finished" in run(lab, "crawl", site.url, *FAST, *STATE, code=2).stderr
