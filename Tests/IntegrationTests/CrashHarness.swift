@@ -310,9 +310,14 @@ final class CrashHarness: Sendable {
             var dead: Int
         }
 
+        struct Warning: Decodable {
+            var code: String
+        }
+
         var outcome: String
         var items: Int
         var ledger: Ledger
+        var warnings: [Warning]
     }
 
     private func check(_ result: ProcessResult) throws {
@@ -323,7 +328,7 @@ final class CrashHarness: Sendable {
         #expect(ledger.discovered == ledger.done + ledger.filtered, "\(ledger)")
         let run = CrawlRun(process: result, items: try crawl.items())
         expectSame(run.pages, Set(truth.reachable), "pages")
-        expectItems(run, truth)
+        expectItems(run, truth, hasAbandonedHosts: summary.warnings.contains { $0.code == "hosts_abandoned" })
         #expect(summary.items == run.items.count && ledger.done == run.items.count)
     }
 

@@ -138,7 +138,10 @@ struct DemoSiteTests {
 }
 
 /// Checks every item of a whole crawl against the site's expected results.
-func expectItems(_ run: CrawlRun, _ truth: PublishedTruth) {
+///
+/// - Parameter hasAbandonedHosts: Whether the crawl has reported that. If `--patience` ends between two
+///   retries, a page that always fails has an error instead of its status.
+func expectItems(_ run: CrawlRun, _ truth: PublishedTruth, hasAbandonedHosts: Bool = false) {
     #expect(Set(run.items.map(\.url)).count == run.items.count, "one item a URL")
     let items = Dictionary(run.items.map { ($0.url, $0) }, uniquingKeysWith: { first, _ in first })
     for redirect in truth.redirects {
@@ -147,7 +150,9 @@ func expectItems(_ run: CrawlRun, _ truth: PublishedTruth) {
         #expect(item?.location == redirect.location, "\(redirect.url)")
     }
     for failure in truth.errors {
-        #expect(items[failure.url]?.status == failure.status, "\(failure.url)")
+        let item = items[failure.url]
+        let isAbandoned = hasAbandonedHosts && failure.status >= 500 && item?.error == "http_5xx"
+        #expect(item?.status == failure.status || isAbandoned, "\(failure.url)")
     }
     for url in truth.nonHtml {
         #expect(items[url]?.status == 200, "\(url)")
