@@ -120,11 +120,12 @@ struct DemoSiteTests {
         let counts = Dictionary(log.map { ($0.url, 1) }, uniquingKeysWith: +)
         let mayRepeat = Set(truth.heals.map(\.url) + truth.errors.map(\.url) + truth.broken.map(\.url))
         for (url, count) in counts where !mayRepeat.contains(url) {
-            // A failing robots.txt is retried like a page, and after that at most once every 30 s.
+            // A failing robots.txt is retried like a page, and after that at most once every 30 s. It gets a
+            // last try when its host's time ends, which can be sooner.
             var countMax = 1
             if url.hasSuffix("/robots.txt") {
                 let times = log.filter { $0.url == url }.map(\.tNs).sorted()
-                countMax = 4 + Int((times[count - 1] - times[0]) / 30_000_000_000)
+                countMax = 5 + Int((times[count - 1] - times[0]) / 30_000_000_000)
             }
             #expect(count <= countMax, "\(url) was asked for \(count) times")
         }
