@@ -24,7 +24,7 @@ class Sites:
 
     def __init__(self, lab):
         self.seen, self.failing, self.gate = [], set(), threading.Event()
-        self.with_token = []
+        self.with_token, self.more_links = [], {}
         self.port = lab.serve(self.respond).port
         lab.callback(self.gate.set)
 
@@ -41,6 +41,7 @@ class Sites:
             return Reply(status=503)
         day = int(request.path.rpartition("/")[2]) if "/day/" in request.path else 0
         paths = ["/page", "/missing", *([f"/day/{day + 1}"] if name.startswith("endless") else [])]
+        paths += self.more_links.get((name, request.path), [])
         return Reply(f"{name} {request.path}" + "".join(f'<a href="{path}">link</a>' for path in paths))
 
     def url(self, name):
@@ -104,6 +105,8 @@ def test_pattern_files_and_includes_replace_a_jobs_own_without_a_restart(lab, pl
 
     config = merged(ENDLESS, {"frontier": {"exclude_lists": [patterns("node.txt", "/missing")]}})
     sites, fleet = Sites(lab), Fleet(lab, config, **PLACES[place])
+    # The calendar alone has nothing queued while its page is in flight, and a pattern then ends it.
+    sites.more_links = {("endless1", "/"): [f"/queued/{number}" for number in range(1000)]}
     seeds = [sites.url(f"endless{number}") for number in range(4)]
     run = start(fleet, *seeds, "--delay", "50", "--exclude-from", patterns("job.txt", "/page"))
     sites.wait_for_more("endless1")
@@ -115,7 +118,7 @@ def test_pattern_files_and_includes_replace_a_jobs_own_without_a_restart(lab, pl
     start(fleet, "--attach", run, "--include", "endless0", "--include-from", patterns("in.txt", "endless1"))
     sites.wait_for_silence("endless2", beside="endless0")
     start(fleet, "--attach", run, "--exclude-from", patterns("job.txt", "# none"))
-    # Its URL was queued when the pattern came, and has waited since.
+    # Its URLs were queued when the pattern came, and have waited since.
     sites.wait_for_more("endless1")
     refused = fleet.submit("--attach", run, "--exclude-from", patterns("job.txt", "("), "--detach")
     assert refused.returncode != 0 and "line 1" in refused.stderr
