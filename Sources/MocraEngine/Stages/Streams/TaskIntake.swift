@@ -99,7 +99,7 @@ struct TaskIntake: Sendable {
         guard task.metaJSON.utf8.count <= StreamTask.metaBytesMax else {
             throw TaskError("meta is larger than \(HumanText.bytes(StreamTask.metaBytesMax))")
         }
-        var (request, seen) = (try request(for: task.url), NothingSeen())
+        var (request, seen) = (try request(for: task.url), ListedURLs())
         request.dontFilter = true
         if let start = task.notBefore { request.notBefore = start }
         var candidate = builder.candidates(
@@ -130,10 +130,6 @@ struct TaskIntake: Sendable {
             throw TaskError("step \"\(module.nodes[0].key)\" cannot take the URL: \(error)")
         }
     }
-}
-
-private struct NothingSeen: SeenFilter {
-    func recordOrDrop(_ identity: URLFingerprint, depth: Int, isRefused: Bool) -> Bool { false }
 }
 
 extension CrawlWarning {
