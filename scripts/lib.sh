@@ -72,11 +72,11 @@ step() {
 }
 
 # The steps that run in the background, by process id, and how many may. Most suites spend much of their time
-# waiting for servers and timers, so three fit on two cores, and five while half a core is idle.
+# waiting for servers and timers, so three fit on two cores, and six while half a core is idle.
 started_names=()
 started_outputs=()
 step_jobs=${MOCRA_TEST_JOBS:-3}
-step_jobs_when_idle=${MOCRA_TEST_JOBS:-5}
+step_jobs_when_idle=${MOCRA_TEST_JOBS:-6}
 # How often a long step shows its progress. The output of one in the background appears only at its end.
 progress_seconds=30
 is_background=0
@@ -360,7 +360,7 @@ run_tests() {
 
 # The tests that start processes, on the binary $mocra. pytest.ini describes the markers of the Python ones.
 process_test() { MOCRA_TEST_BINARY=$mocra "${test_python:-.build/python/bin/python}" -m pytest "$@"; }
-integration_tests() { MOCRA_TEST_BINARY=$mocra run_tests integration IntegrationTests; }
+integration_tests() { MOCRA_TEST_BINARY=$mocra run_tests "${1:-integration}" IntegrationTests; }
 
 # each_suite RUNNER MARKERS [OPTION…]: gives each Python file with matching tests to `step` or `start_step`.
 # Each gets a process of its own, because some tests change their process's environment or network.
@@ -380,7 +380,10 @@ each_suite() {
 
 # start_process_tests MARKERS [OPTION…]: returns while the last suites are still running.
 start_process_tests() {
-    step "integration tests" integration_tests
+    # These mostly wait for timeouts, so they run beside the Python suites. The others fill the machine.
+    local waiting='^IntegrationTests\.(BadInput|Crash|HostileCrawl)Tests'
+    test_skip=$waiting step "integration tests" integration_tests
+    test_filter=$waiting start_step "integration tests of kills and timeouts" integration_tests waiting
     each_suite start_step "$@"
     start_step "actor isolation" "$(dirname "$mocra")/IsolationCheck"
 }

@@ -72,8 +72,8 @@ def test_only_the_argument_parser_loses_its_debug_checks(compile_module):
         ("0", {}, 3),
         ("polls * 24", {}, 3),
         ("polls / 2 * 100", {}, 3),
-        ("polls * 25", {}, 5),
-        ("polls * 800", {}, 5),
+        ("polls * 25", {}, 6),
+        ("polls * 800", {}, 6),
         ("polls * 800", {"MOCRA_TEST_JOBS": "2"}, 2),
     ],
 )
