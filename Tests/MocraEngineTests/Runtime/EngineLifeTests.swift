@@ -89,6 +89,20 @@ struct EngineLifeTests {
         #expect(crawled.summary.outcome == .completed && crawled.items.count == 2)
     }
 
+    @Test func `a crawl is completed if the last of its max_pages becomes a dead letter`() async throws {
+        struct Failing: Middleware, Error {
+            func response(_: borrowing Response, _: MiddlewarePlace) async throws -> MiddlewareVerdict {
+                throw self
+            }
+        }
+        let engine = try Engine(configuration: quickConfiguration { $0.frontier.maxPages = 1 })
+        try engine.register(SiteModule(starts: [try WebURL("http://a.test/")]))
+        try engine.use(Failing())
+        let summary = try await engine.crawl(
+            downloader: FakeDownloader(FakeSite(["http://a.test/": .page()])))
+        #expect(summary.outcome == .completed && summary.ledger.dead == 1)
+    }
+
     @Test(arguments: [1, 3])
     func `stopping a crawl finishes the fetches in flight and leaves the other URLs queued`(lanes: Int)
         async throws

@@ -34,4 +34,28 @@ import Testing
         gauge.set(0)
         #expect(coordinator.hasEnded)
     }
+
+    @Test func `a stopped run completes if its last job ends before the store has counted its commit`()
+        async throws
+    {
+        let (store, modules) = (MemoryStore(), [try CompiledModule(SiteModule(starts: []))])
+        let opening = try RunOpening(store, modules, newRun: RunIdentifier(high: 1, low: 2))
+        let writer = StoreWriter(store, syncMode: .async)
+        let partition = StorePartition(writer: writer, frontier: FrontierStore(opening, maxDepth: nil))
+        let partitions = StorePartitions([partition], coordinator: coordinator)
+        partitions.open()
+        coordinator.began()
+        coordinator.laneStopped()
+        partitions.write(to: 0) { frontier, _ in
+            (frontier.counts.ledger.discovered, frontier.counts.ledger.queued) = (1, 1)
+        }
+        partitions.write(to: 0) { frontier, _ in
+            (frontier.counts.ledger.queued, frontier.counts.ledger.done) = (0, 1)
+        } then: { [coordinator] in
+            coordinator.ended()
+        }
+        let end = await coordinator.waitForEnd()
+        await writer.stop()
+        if case .completed = end {} else { Issue.record("the run ended as \(end)") }
+    }
 }

@@ -112,10 +112,13 @@ final class DurableRun: Sendable {
 
     /// Commits a page that has no output, without waiting.
     func settle(_ page: PageCommit) {
+        // A drain waits for it, since it may complete the run.
+        coordinator.began()
         partitions.write(to: owner(of: page.candidate)) { frontier, batch throws(StoreError) in
             try page.applyEnd(to: frontier, &batch)
         } then: { [self] in
             written(page)
+            coordinator.ended()
         }
     }
 

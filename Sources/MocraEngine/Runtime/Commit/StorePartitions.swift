@@ -112,8 +112,12 @@ final class StorePartitions: Sendable {
                 queuedURLs.change(by: max(0, growth))
                 if !stored.isEmpty { send(.stored(stored), to: index) }
                 frontier.outbox.batchWasWritten()
+                guard growth < 0 else { return then(.success(value)) }
+                // `then` may end a stopped run's last job. With nothing left, that run must still complete.
+                coordinator.began()
                 then(.success(value))
-                queuedURLs.change(by: min(0, growth))
+                queuedURLs.change(by: growth)
+                coordinator.ended()
             }
         }
     }
