@@ -380,7 +380,7 @@ each_suite() {
 
 # start_process_tests MARKERS [OPTION…]: returns while the last suites are still running.
 start_process_tests() {
-    # These mostly wait for timeouts, so they run beside the Python suites. The others fill the machine.
+    # These mostly wait for failing hosts, so they run beside the Python suites. The others fill the machine.
     local waiting='^IntegrationTests\.(BadInput|Crash|HostileCrawl)Tests'
     test_skip=$waiting step "integration tests" integration_tests
     test_filter=$waiting start_step "integration tests of kills and timeouts" integration_tests waiting

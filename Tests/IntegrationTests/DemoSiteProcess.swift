@@ -101,11 +101,15 @@ final class DemoSiteProcess: Sendable {
         let program = """
             import socket, sys, time
             host, port = sys.argv[1], int(sys.argv[2])
-            connection = socket.create_connection((host, port), 20)
-            before = time.monotonic_ns()
-            connection.sendall(f"GET /_clock HTTP/1.1\\r\\nHost: {host}:{port}\\r\\n\\r\\n".encode())
-            after = time.monotonic_ns()
-            assert connection.recv(1 << 16)
+            # A preemption between the two readings widens the bounds, so such a try is repeated.
+            for _ in range(20):
+                connection = socket.create_connection((host, port), 20)
+                before = time.monotonic_ns()
+                connection.sendall(f"GET /_clock HTTP/1.1\\r\\nHost: {host}:{port}\\r\\n\\r\\n".encode())
+                after = time.monotonic_ns()
+                assert connection.recv(1 << 16)
+                if after - before < 1_000_000:
+                    break
             print(before, after)
             """
         let url = try #require(URL(string: startURL))
