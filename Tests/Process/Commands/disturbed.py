@@ -152,7 +152,8 @@ def test_dated_outputs_share_one_warning(lab):
 
 def test_a_markdown_directory_that_is_removed_during_a_crawl_is_reported(lab):
     def remove(_):
-        wait_until("the files", lambda: len(list(lab.directory.rglob("*.md"))) >= 2)
+        # All pages before the held one: a removal during a file's write would end the run with an error.
+        wait_until("the files", lambda: len(list(lab.directory.rglob("*.md"))) >= 4)
         (lab.directory / "pages").rename(lab.directory / "old")
 
     _, said = crawl_while(lab, "a.jsonl", remove, "--no-state", "-o=a.jsonl", "--markdown-dir=pages")
