@@ -132,6 +132,7 @@ static void take_options(const mocra_loop *loop, fetch *item, const mocra_fetch_
     item->tells_refusal = options->tells_refusal;
     item->finishes_upload = options->finishes_upload;
     item->unpools_events = options->unpools_events && options->stream_body;
+    item->keeps_partial = options->keeps_partial && options->stream_body;
     item->unix_length = 0;
 }
 
@@ -380,8 +381,7 @@ void fetch_finish(mocra_loop *loop, fetch *item, int error) {
     if (error == MOCRA_ERR_HEADER_TOO_LARGE)
         snprintf(item->response.reason, sizeof(item->response.reason), "%u bytes (max_header_size raises it)",
                  loop->options.header_bytes_max);
-    // An upgraded connection's data stays valid even if the connection fails.
-    bool is_kept = item->upgrades && item->response.head != NULL;
+    bool is_kept = item->keeps_partial && item->response.head != NULL;
     if (error != MOCRA_OK && !is_kept) fetch_reset_response(loop, item);
     item->state = FETCH_FINISHED;
     item->error = error;

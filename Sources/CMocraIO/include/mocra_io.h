@@ -142,6 +142,7 @@ typedef struct mocra_fetch_options {
     bool fresh;            // prefer a new connection to a pooled one
     bool finishes_upload;  // after an early 2xx response, complete only when the request is sent too
     bool unpools_events;   // with stream_body: an HTTP/1.1 event stream gives up its place in a crowded pool
+    bool keeps_partial;    // with stream_body: the head and the body so far stay readable after a failure
 } mocra_fetch_options;
 
 typedef struct mocra_slice {

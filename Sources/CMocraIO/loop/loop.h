@@ -207,6 +207,7 @@ typedef struct fetch {
     bool total_to_head;
     bool tells_refusal;
     bool unpools_events;
+    bool keeps_partial;
     bool finishes_upload;
     bool awaits_upload;   // its HTTP/2 response is complete, and its request is not
     bool upload_framed;   // and now the last frame of that request is on its way to the socket

@@ -82,6 +82,9 @@ public struct FetchRequest: Sendable {
     package var mediaBytesMax: Int?
     /// Keeps a compressed body as it was received, beside the decoded one.
     package var keepsEncodedBody: Bool = false
+    /// Makes a stream that fails deliver everything it has received before its error. Otherwise the error
+    /// discards unread chunks.
+    package var keepsPartialBody: Bool = false
     /// Called on the loop's thread once the request has a connection, before it is written. False cancels the
     /// fetch. It must not use the loop. Batched fetches ignore it.
     package var maySend: (@Sendable () -> Bool)?

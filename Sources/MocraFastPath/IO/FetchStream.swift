@@ -240,8 +240,7 @@ final class StreamMailbox: Sendable {
         state.withLock { [rest] in ($0.rest, $0.ending) = (rest, ending) }
     }
 
-    /// - Parameter keepsPieces: Keeps unread chunks after an error, for upgraded protocols whose messages are
-    ///   valid on their own. Otherwise an error discards them.
+    /// - Parameter keepsPieces: Keeps unread chunks after an error. Otherwise an error discards them.
     func ended(_ error: FetchError?, isTruncated: Bool, keepsPieces: Bool = false) {
         let dropped = state.withLock { state in
             guard error != nil, !keepsPieces else { return [RawPiece]() }

@@ -207,7 +207,7 @@ extension RingLoop {
             keeps_encoded: request.keepsEncodedBody, may_send: nil,
             may_send_context: nil, check: mocra_check(request.check), decoding: MOCRA_DECODING_ALWAYS,
             keeps_trailers: false, total_to_head: false, tells_refusal: false, unix_path: nil, fresh: false,
-            finishes_upload: false, unpools_events: false)
+            finishes_upload: false, unpools_events: false, keeps_partial: request.keepsPartialBody)
         unsafe request.transfer?.apply(to: &options, timeoutMs: request.timeoutMs ?? totalMs)
         return unsafe options
     }

@@ -36,8 +36,8 @@ extension RingLoop {
             let ticket = request.maySend.map { FetchTicket(queue: queue, requested: nil, maySend: $0) }
             let token = try submit(request, tag: tag, ticket: ticket, streams: true)
             state.streams[tag] = LoopStream(
-                token: token, mailbox: mailbox, upgrades: request.upgrades, detaches: request.transfer != nil,
-                ticket: ticket)
+                token: token, mailbox: mailbox, keepsPieces: request.keepsPartialBody,
+                detaches: request.transfer != nil, ticket: ticket)
             state.fetchesInFlight += 1
             mailbox.tag = tag
         } catch {
@@ -80,7 +80,7 @@ extension RingLoop {
                 stream.mailbox.detach(unsafe TransferEnding(response))
             }
             unsafe mocra_fetch_release(state.loop, completion.token)
-            stream.mailbox.ended(error, isTruncated: isTruncated, keepsPieces: stream.upgrades)
+            stream.mailbox.ended(error, isTruncated: isTruncated, keepsPieces: stream.keepsPieces)
         }
     }
 
@@ -123,7 +123,7 @@ extension RingLoop {
 struct LoopStream {
     let token: UInt64
     let mailbox: StreamMailbox
-    let upgrades: Bool
+    let keepsPieces: Bool
     /// Whether its unread chunks are copied out of the loop's buffers when it ends.
     let detaches: Bool
     /// Held for the fetch core, which calls its `maySend`.

@@ -119,6 +119,8 @@ extension Fetcher {
             HeaderField("Sec-WebSocket-Key", key),
         ]
         request.upgrades = true
+        // Messages stay valid even if the connection fails.
+        request.keepsPartialBody = true
         request.content = FetchContent { await outbox.next() }
         request.bodyBytesMax = request.bodyBytesMax ?? .max
         request.timeoutMs = request.timeoutMs ?? 86_400_000

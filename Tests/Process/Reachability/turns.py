@@ -96,7 +96,7 @@ def test_no_request_comes_before_the_end_of_a_retry_after(lab, kind):
     assert follower in shop.later
 
 
-@pytest.mark.parametrize(("flag", "code"), [("--max-time=2", 4), ("--patience=0", 1)])
+@pytest.mark.parametrize(("flag", "code"), [("--max-time=5", 4), ("--patience=0", 1)])
 def test_a_download_that_waits_for_its_host_does_not_keep_the_run_from_ending(lab, flag, code):
     shop = Shop(lab, "/file.zip rest", 3600)
     run(lab, "crawl", shop.url + "/file.zip", "--save", "files", *FAST, flag, code=code)

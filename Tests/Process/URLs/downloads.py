@@ -45,12 +45,23 @@ def test_a_file_arrives_in_pieces_and_is_archived_whole(lab: Lab, validator: dic
 
     data, requests = download(lab, respond, "-o", "pages.warc.gz")
     assert data == OLD
-    # Bytes that are still buffered when a stream fails are requested again, so the count varies.
-    assert len(requests) >= 3
-    assert [condition for _, condition in requests] == [None, *[*validator.values()] * (len(requests) - 1)]
+    assert [condition for _, condition in requests] == [None, *validator.values(), *validator.values()]
     archive = gzip.decompress((lab.directory / "pages.warc.gz").read_bytes())
     assert OLD in archive
     assert b"Content-Range" not in archive
+
+
+def test_bytes_that_arrive_together_with_the_break_are_kept(lab: Lab) -> None:
+    size, piece = 200_000, 20_000
+
+    def respond(_: int, start: int) -> Reply:
+        span = {"Content-Range": f"bytes {start}-{size - 1}/{size}"} if start else {}
+        body = OLD[start : start + piece]
+        return Reply(body, "application/octet-stream", 206 if start else 200, TAG | span, size - start)
+
+    data, requests = download(lab, respond)
+    assert data == OLD[:size]
+    assert [span for span, _ in requests] == [None, *(f"bytes={at}-" for at in range(piece, size, piece))]
 
 
 @pytest.mark.parametrize(
@@ -149,5 +160,4 @@ def test_a_continuation_sends_the_cookies_of_its_download(lab: Lab) -> None:
 
     flags = ["--robots", "ignore", "--save", "files", "-H", "Cookie: ticket=0; user=me"]
     run(lab, "crawl", lab.serve(script).base_url + "/file.bin", *FAST, *flags)
-    assert len(sent) >= 3
-    assert sent == ["ticket=0; user=me", *(f"user=me; ticket={number}" for number in range(1, len(sent)))]
+    assert sent == ["ticket=0; user=me", "user=me; ticket=1", "user=me; ticket=2"]

@@ -69,6 +69,7 @@ final class BodySaver: Sendable {
         unlimited.timeoutMs = request.timeoutMs ?? timeoutMs
         unlimited.bodyBytesMax = 1 << 60
         unlimited.mediaBytesMax = nil
+        unlimited.keepsPartialBody = true
         var stream = try await loop.stream(unlimited)
         let progress = Progress()
         defer { progress.isOver.store(true, ordering: .relaxed) }
