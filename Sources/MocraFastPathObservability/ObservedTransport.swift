@@ -53,6 +53,8 @@ private struct ObservedTransport: FetchTransport {
 
     func wait(ms: Int) async throws { try await base.wait(ms: ms) }
 
+    func wait(until time: LoopInstant) async throws { try await base.wait(until: time) }
+
     private struct Source: BodySource {
         let base: any BodySource
         let observer: FetchObserver

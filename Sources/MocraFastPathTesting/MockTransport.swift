@@ -18,20 +18,29 @@ extension FetchClient {
 private final class MockTransport: FetchTransport {
     private let mock: MockFetcher
     private let elapsed: @Sendable () -> Duration
+    private let sleepUntil: @Sendable (_ elapsed: Duration) async throws -> Void
     private let isClosed = Atomic(false)
 
     init(_ mock: MockFetcher) {
-        func stopwatch(_ clock: some Clock<Duration>) -> @Sendable () -> Duration {
+        func stopwatch(
+            _ clock: some Clock<Duration>
+        ) -> (@Sendable () -> Duration, @Sendable (Duration) async throws -> Void) {
             let start = clock.now
-            return { start.duration(to: clock.now) }
+            return (
+                { start.duration(to: clock.now) },
+                { try await clock.sleep(until: start.advanced(by: $0), tolerance: nil) }
+            )
         }
         self.mock = mock
-        elapsed = stopwatch(mock.clock)
+        (elapsed, sleepUntil) = stopwatch(mock.clock)
     }
 
     var now: LoopInstant { LoopInstant(nanoseconds: UInt64(clamping: elapsed().attoseconds / 1_000_000_000)) }
 
     func wait(ms: Int) async throws { try await mock.clock.sleep(for: .milliseconds(ms)) }
+
+    /// A relative wait would end late if a test advanced its clock just before the wait began.
+    func wait(until time: LoopInstant) async throws { try await sleepUntil(.nanoseconds(time.nanoseconds)) }
 
     func shutdown() async { isClosed.store(true, ordering: .relaxed) }
 

@@ -214,6 +214,30 @@ struct OriginLimiterTests {
         #expect(try await client.get(url).status == 200)
     }
 
+    /// Advances by a second whenever it is read, and records a sleep's deadline without waiting.
+    private struct HurriedClock: Clock {
+        let base = ManualClock()
+        let deadline = Locked(Duration.zero)
+        let minimumResolution = Duration.nanoseconds(1)
+
+        var now: ManualClock.Instant {
+            defer { base.advance(by: .seconds(1)) }
+            return base.now
+        }
+
+        func sleep(until instant: ManualClock.Instant, tolerance: Duration?) async throws {
+            deadline.update { $0 = instant.offset }
+        }
+    }
+
+    @Test("a limiter's timer keeps its deadline if the mock's clock advances as the timer starts")
+    func timerDeadline() async throws {
+        let clock = HurriedClock()
+        let transport = try FetchClient(mock: MockFetcher(clock: clock)).transport
+        try await transport.wait(until: .init(nanoseconds: 10_000_000_000))
+        #expect(clock.deadline.value == .seconds(10))
+    }
+
     @Test("the guide's configuration fetches")
     func guide() async throws {
         try mock.on(a, .response())

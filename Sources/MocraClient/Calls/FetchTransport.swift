@@ -5,6 +5,8 @@ internal import Synchronization
 ///
 /// It is also the clock of deadlines, retries and limiters.
 package protocol FetchTransport: GateClock {
+    /// Throws once the transport has shut down.
+    func wait(ms: Int) async throws
     func load(_ request: FetchRequest) async throws(FetchError) -> (FetchedResponse, TransferEnding)
     func open(_ request: FetchRequest) async throws(FetchError) -> OpenedResponse
     func shutdown() async
@@ -14,6 +16,8 @@ extension FetchTransport {
     package var now: LoopInstant { .now() }
 
     package func wait(ms: Int) async throws { try await Task.sleep(for: .milliseconds(ms)) }
+
+    package func wait(until time: LoopInstant) async throws { try await wait(ms: now.milliseconds(to: time)) }
 }
 
 /// A response whose body is still to come.

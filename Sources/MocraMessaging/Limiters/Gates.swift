@@ -4,7 +4,7 @@ internal import Synchronization
 package protocol GateClock: Sendable {
     var now: LoopInstant { get }
     /// Throws once the clock's owner has shut down.
-    func wait(ms: Int) async throws
+    func wait(until time: LoopInstant) async throws
 }
 
 /// Drives one `GateMachine` for each key. Tasks wait for a key in arrival order, each until its own deadline.
@@ -213,7 +213,7 @@ package final class Gates: Sendable {
         gate.timerAt = time
         Task.detached(priority: .high) { [self] in
             let clock = visit.clock
-            let isShutDown = (try? await clock.wait(ms: clock.now.milliseconds(to: time))) == nil
+            let isShutDown = (try? await clock.wait(until: time)) == nil
             var woken = Line.Woken()
             state.withLock { _ in
                 if gate.timerAt == time { gate.timerAt = nil }
