@@ -68,8 +68,9 @@ final class RunIndex: Sendable {
             RunQuery(module: NodeJob.moduleName, accounts: accounts)
         ).filter { $0.name == text }.map(\.id)
         guard prefix.allSatisfy({ $0.isHexDigit || $0 == "-" }), prefix.utf8.count < 36 else { return named }
-        let last = prefix + "ffffffff-ffff-ffff-ffff-ffffffffffff".dropFirst(prefix.count)
-        let earlier = try await manager.runs(RunQuery(before: last, accounts: accounts), limit: 2).map(\.id)
+        // "g" sorts after every character of an id.
+        let query = RunQuery(before: prefix + "g", accounts: accounts)
+        let earlier = try await manager.runs(query, limit: 2).map(\.id)
         return named + earlier.filter { $0.hasPrefix(prefix) && !named.contains($0) }
     }
 

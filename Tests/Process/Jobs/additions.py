@@ -17,6 +17,8 @@ from serving import Reply
 from sharding import NATS, STOPPED
 
 ENDLESS = {"frontier": {"trap_guard": False}}
+# For tests that hold the page of the site "slow".
+PATIENT = merged(ENDLESS, {"download_config": {"first_byte_timeout_ms": 600_000, "timeout": 600}})
 
 
 class Sites:
@@ -71,7 +73,7 @@ def change(fleet, run, job, **fields):
 
 @pytest.mark.parametrize("place", ALL_PLACES)
 def test_seeds_blocks_and_exclusions_reach_a_job_without_a_restart(lab, place):
-    sites, fleet = Sites(lab), Fleet(lab, ENDLESS, **PLACES[place])
+    sites, fleet = Sites(lab), Fleet(lab, PATIENT, **PLACES[place])
     seeds = [sites.url(name) for name in ("endless1", "endless2", "endless3", "slow")]
     node, run = fleet.nodes[-1], start(fleet, *seeds, "--delay", "50", "--exclude", "/first/")
     # A restart would wait for this page.
@@ -146,7 +148,7 @@ def test_an_added_exclusion_keeps_those_of_a_setting(lab):
 
 @pytest.mark.parametrize("place", ["node", pytest.param("shards", marks=pytest.mark.variants)])
 def test_a_stop_holds_if_the_job_has_just_reached_its_time_limit(lab, place):
-    config = merged(ENDLESS, {"crawler": {"request_max_retries": 0}, "politeness": {"adaptive": False}})
+    config = merged(PATIENT, {"crawler": {"request_max_retries": 0}, "politeness": {"adaptive": False}})
     sites, fleet = Sites(lab), Fleet(lab, config, **PLACES[place])
     sites.failing = {("endless", "/page")}
     run = start(fleet, sites.url("endless"), sites.url("slow"), "--delay", "50", "--max-time", "3s")
@@ -230,7 +232,8 @@ def test_a_job_takes_many_seed_files_at_once_and_keeps_them_through_a_kill(lab):
         list(pool.map(lambda urls: change(fleet, run, {"urls": urls}), groups))
     assert len(node.get(f"/jobs/{run}")["from"]) < 24
     node.kill()
-    wait_until("the resume", lambda: node.start().cli("runs", run, "--resume"))
+    node.start()
+    wait_until("the resume", lambda: node.cli("runs", run, "--resume"))
     node.wait_for_run(run)
     assert {row["url"] for row in fleet.rows(run)} >= {url for urls in groups for url in urls}
 
@@ -268,6 +271,7 @@ def test_a_stopped_job_only_stores_requeued_dead_letters_and_changes(lab, place)
     sites.failing = {("endless", "/page"), ("other", "/page")}
     node, run = fleet.nodes[-1], start(fleet, sites.url("endless"), sites.url("other"), "--delay", "50")
     wait_until("dead letters", lambda: len(node.get("/dlq/messages")["messages"]) == 2)
+    wait_until("the other links", lambda: {("endless", "/missing"), ("other", "/missing")} <= set(sites.seen))
     node.cli("runs", run, "--stop")
     sites.failing, count, starts = set(), len(sites.seen), node.run(run)["starts"]
     letter = node.get("/dlq/messages")["messages"][0]["id"]
@@ -327,6 +331,13 @@ def test_a_unique_name_or_prefix_selects_a_run_among_those_that_the_key_sees(lab
     assert summary(done)["pages"] == 6
     start(fleet, sites.url("c"), "--name", runs[ACME_KEY][:-1])
     assert call("GET", "/runs/" + runs[ACME_KEY][:-1], KEY).status == 409
+
+
+def test_a_prefix_selects_the_highest_id_that_it_can_begin(lab):
+    sites, fleet = Sites(lab), Fleet(lab)
+    runs = (fleet.post("/jobs", {"urls": [sites.url("a")]}).body["run_id"] for _ in range(500))
+    run = next(run for run in runs if run.endswith("f"))
+    assert fleet.nodes[0].run(run[:-1])["id"] == run
 
 
 @pytest.mark.slow
