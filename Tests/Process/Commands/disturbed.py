@@ -151,9 +151,9 @@ def test_dated_outputs_share_one_warning(lab):
 
 
 def test_a_markdown_directory_that_is_removed_during_a_crawl_is_reported(lab):
-    def remove(_):
+    def remove(rows):
         # All pages before the held one: a removal during a file's write would end the run with an error.
-        wait_until("the files", lambda: len(list(lab.directory.rglob("*.md"))) >= 4)
+        wait_until("the rows, which follow their files", lambda: rows.read_text().count("\n") >= 4)
         (lab.directory / "pages").rename(lab.directory / "old")
 
     _, said = crawl_while(lab, "a.jsonl", remove, "--no-state", "-o=a.jsonl", "--markdown-dir=pages")
@@ -168,10 +168,12 @@ def test_a_second_ctrl_c_during_the_last_delivery_exits_with_13(lab):
     process = subprocess.Popen(command, cwd=lab.directory, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     lab.callback(process.kill)
     wait_until("all requests", lambda: len(site.requests) > len(urls))
-    for _ in range(2):
-        # The pages commit meanwhile, and their items fill the pipe.
-        time.sleep(0.5)
-        process.send_signal(signal.SIGINT)
-    time.sleep(0.2)
+    process.send_signal(signal.SIGINT)
+    assert any(b"stopping:" in line for line in process.stderr)
+    # The pages commit meanwhile, and their items fill the pipe.
+    time.sleep(1)
+    process.send_signal(signal.SIGINT)
+    # The handler needs time before the pipe is drained, but the forced exit after 2 s must not come first.
+    time.sleep(1)
     said = process.communicate(timeout=300)[1]
     assert process.returncode == 13, said

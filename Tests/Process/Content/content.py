@@ -164,13 +164,15 @@ def test_duplicates_are_dropped_across_a_kill(lab: Lab) -> None:
     released.set()
     summary = json.loads(run(lab, "crawl", "--resume", "state", "--json").stdout)
     found = sorted(item["url"].removeprefix(site.url) for item in read_items(lab.directory / "items.jsonl"))
-    assert found == ["/", "/a", "/d"] and summary["skipped"] == {"dropped": 2}, (found, summary)
+    # The first page to be processed is the original.
+    assert found in (["/", path, "/d"] for path in ("/a", "/b", "/c")), found
+    assert summary["skipped"] == {"dropped": 2}, summary
     # A new crawl forgets the hashes, and so does one without state, which leaves no temporary file.
     site.pages["/"] = links("/b", "/c")
-    assert set(crawl(lab, site, *flags)[0]) == {"/", "/b"}
+    assert set(crawl(lab, site, *flags)[0]) in ({"/", "/b"}, {"/", "/c"})
     (lab.directory / "tmp").mkdir()
     items, _ = crawl(lab, site, *flags[:3], "--no-state", env={"TMPDIR": str(lab.directory / "tmp")})
-    assert set(items) == {"/", "/b"} and not any((lab.directory / "tmp").iterdir())
+    assert set(items) in ({"/", "/b"}, {"/", "/c"}) and not any((lab.directory / "tmp").iterdir())
 
 
 def test_markdown_files(lab: Lab) -> None:

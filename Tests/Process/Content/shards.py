@@ -345,9 +345,9 @@ def traced(lab: Lab, *flags: str) -> list[tuple[int, int, str]]:
 
 def commit_of(row: dict, calls: list[tuple[int, int, str]]) -> int:
     """When the store's log first got the row."""
-    return next(
-        begin for begin, _, text in calls if re.match(r"write\(\d+<[^>]*\.log>", text) and row["path"] in text
-    )
+    writes = [(begin, text) for begin, _, text in calls if re.match(r"write\(\d+<[^>]*\.log>", text)]
+    # The log has a header every 32 KiB, which may split one of the two.
+    return next(begin for begin, text in writes if row["path"] in text or row["sha256"] in text)
 
 
 def is_synced(file: str, after: int, before: int, calls: list[tuple[int, int, str]]) -> bool:

@@ -34,8 +34,16 @@ def changes(lab, site, *flags, code=0):
 def test_a_copy_gets_an_item_only_once_its_original_has_changed_or_gone(lab):
     site = articles(lab, a="ants", a2="ants", b="bees", b2="bees", c="cats", d="dogs")
     flags = ("--content=text", "--drop-duplicates")
-    # The first page to arrive is the original.
-    assert set(changes(lab, site, *flags, "--concurrency=1")) == {"/", "/a", "/b", "/c", "/d"}
+
+    def hold_copy(request):
+        """The first page to be processed is the original."""
+        if request.path.endswith("2"):
+            url = f'"{request.url[:-1]}"'
+            wait_until("the original", lambda: url in (lab.directory / "items.jsonl").read_text())
+
+    site.observers.append(hold_copy)
+    assert set(changes(lab, site, *flags)) == {"/", "/a", "/b", "/c", "/d"}
+    site.observers.clear()
     assert changes(lab, site, *flags) == {}
     site.pages["/a"] = Reply("<title>Error</title><p>Internal server error")
     assert changes(lab, site, *flags) == {}

@@ -405,6 +405,8 @@ def test_a_sharded_run_reports_a_lost_disk_and_the_next_pass_repeats_its_changes
     sinks = [{"type": "jsonl", "path": "data/items/{run}.jsonl"}]
     sinks.append({"type": "s3", "url": f"s3://{bucket}/{{run}}/pages.warc"})
     config = {"modules": [web.module(changes=True)], "sinks": sinks, "politeness": {"delay_ms": 400}}
+    # A survivor whose lease expires under load would count as a second lost disk.
+    config["raft"] = {"election_timeout_ms": 2000, "lease_ms": 10_000}
     cluster = Cluster(lab, sharded(NATS(lab), 3, config))
     for _ in range(3):
         cluster.add().environment = environment(minio.endpoint)
