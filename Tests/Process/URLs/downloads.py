@@ -3,6 +3,7 @@
 import gzip
 import hashlib
 import random
+from dataclasses import replace
 
 import pytest
 from Content.sites import FAST, Lab, Reply, read_items, run
@@ -52,7 +53,7 @@ def test_a_file_arrives_in_pieces_and_is_archived_whole(lab: Lab, validator: dic
 
 
 def test_bytes_that_arrive_together_with_the_break_are_kept(lab: Lab) -> None:
-    size, piece = 200_000, 20_000
+    size, piece, overlap = 200_000, 20_000, 1024
 
     def respond(_: int, start: int) -> Reply:
         span = {"Content-Range": f"bytes {start}-{size - 1}/{size}"} if start else {}
@@ -61,7 +62,31 @@ def test_bytes_that_arrive_together_with_the_break_are_kept(lab: Lab) -> None:
 
     data, requests = download(lab, respond)
     assert data == OLD[:size]
-    assert [span for span, _ in requests] == [None, *(f"bytes={at}-" for at in range(piece, size, piece))]
+    starts = range(piece - overlap, size - overlap, piece - overlap)
+    assert [span for span, _ in requests] == [None, *(f"bytes={start}-" for start in starts)]
+
+
+@pytest.mark.parametrize("message", [b"!", b"<b>Fatal error</b>: out of memory" * 200], ids=["short", "long"])
+@pytest.mark.parametrize("good", [20_000, 256 << 10, PIECE])
+def test_an_error_message_before_a_break_stays_out_of_the_file(lab: Lab, good: int, message: bytes) -> None:
+    def respond(number: int, start: int) -> Reply:
+        if start:
+            return part(start, len(OLD), len(OLD), TAG)
+        body = OLD[:good] + message if number == 1 else OLD
+        return Reply(body, "application/octet-stream", headers=TAG, length=len(OLD))
+
+    assert download(lab, respond)[0] == OLD
+
+
+def test_a_continuation_that_breaks_within_its_overlap_keeps_the_bytes_so_far(lab: Lab) -> None:
+    def respond(number: int, start: int) -> Reply:
+        reply = rest(OLD, start, TAG) if start else broken(OLD, TAG)
+        return replace(reply, body=reply.body[:100]) if number == 2 else reply
+
+    data, requests = download(lab, respond)
+    assert data == OLD
+    spans = [span for span, _ in requests]
+    assert spans[1] == spans[2] and spans.count(None) == 1, spans
 
 
 @pytest.mark.parametrize(
@@ -117,8 +142,8 @@ def part(start: int, size: int, length: object, headers: dict[str, str]) -> Repl
     return Reply(data, "application/octet-stream" if headers else None, 206, span | headers)
 
 
-def chunked_start() -> Reply:
-    chunk = b"%x\r\n%s\r\n" % (PIECE, OLD[:PIECE])
+def chunked_start(size: int = PIECE) -> Reply:
+    chunk = b"%x\r\n%s\r\n" % (size, OLD[:size])
     return Reply(lambda: [chunk], "application/octet-stream", headers=TAG | {"Transfer-Encoding": "chunked"})
 
 
@@ -129,8 +154,9 @@ def chunked_start() -> Reply:
         (broken(OLD, TAG), lambda start: part(start, len(OLD), "*", TAG)),
         (chunked_start(), lambda start: part(start, 250_000, "*", TAG)),
         (broken(OLD, DATE), lambda start: part(start, len(OLD), len(OLD), {})),
+        (chunked_start(len(OLD)), lambda start: part(start, len(OLD), len(OLD), TAG)),
     ],
-    ids=["shorter", "unknown-length", "no-length-at-all", "no-date"],
+    ids=["shorter", "unknown-length", "no-length-at-all", "no-date", "no-last-chunk"],
 )
 def test_every_valid_range_continues_the_download(lab: Lab, first: Reply, second) -> None:
     data, requests = download(lab, lambda _, start: second(start) if start else first)

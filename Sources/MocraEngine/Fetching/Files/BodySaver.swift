@@ -38,8 +38,11 @@ final class BodySaver: Sendable {
         var ranges: RangeContinuation?
         var buffer: [UInt8]
         var written: Int = 0
+        /// The last bytes that were written, as many as a continuation may repeat.
+        var tail: [UInt8] = []
 
         var size: Int { written + buffer.count }
+        var overlap: [UInt8] { (tail + buffer).suffix(ranges?.overlap ?? 0) }
     }
 
     private static let writeBytes = 256 << 10
@@ -165,6 +168,7 @@ final class BodySaver: Sendable {
     {
         let buffer = exchange(&transfer.buffer, with: [])
         transfer.written += buffer.count
+        transfer.tail = buffer.suffix(RangeContinuation.overlapBytesMax)
         answer.body += buffer.prefix(transfer.keptBytes - answer.body.count)
         do throws(SinkError) {
             guard isLast else { return try await transfer.writer.append(buffer) }
@@ -201,7 +205,17 @@ final class BodySaver: Sendable {
         let (status, headers) = (stream.status, stream.headers)
         await host.report(status: status, headers: headers, startedAt: startedAt)
         switch transfer.ranges?.received(status: status, headers: headers) {
-        case .continues?: return try await save(&stream, &transfer, in: &answer)
+        case .continues?:
+            let overlap = transfer.overlap
+            var bytes: [UInt8] = []
+            do throws(FetchError) {
+                while bytes.count < overlap.count, try await Self.read(&stream, into: &bytes) {}
+            } catch {
+                return error
+            }
+            guard bytes.starts(with: overlap) else { throw failure }
+            transfer.buffer += bytes.dropFirst(overlap.count)
+            return try await save(&stream, &transfer, in: &answer)
         case .refused?: return failure
         case .complete?:
             try await write(&transfer, isLast: true, in: &answer)

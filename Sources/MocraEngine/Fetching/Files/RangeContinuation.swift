@@ -6,7 +6,7 @@ import MocraFastPath
 struct RangeContinuation: Sendable {
     /// What a response means for the bytes so far.
     enum Outcome: Sendable {
-        /// Its body follows them.
+        /// Its body repeats their overlap, and goes on from there.
         case continues
         /// The server cannot respond now, and is asked again.
         case refused
@@ -16,6 +16,9 @@ struct RangeContinuation: Sendable {
         case startsAgain
     }
 
+    /// The bytes before a break are requested again, because a failing server may have ended with an error
+    /// message in place of the file.
+    static let overlapBytesMax: Int = 1 << 10
     /// A connection that delivers less has made no progress worth another.
     private static let progressBytesMin: Int = 16 << 10
     private static let stallsMax: Int = 3
@@ -28,7 +31,9 @@ struct RangeContinuation: Sendable {
     private let validator: HeaderField
     /// What the download's responses have set, whether or not the crawl keeps cookies.
     private var cookies: CookieJar = CookieJar()
-    /// Where the latest connection began.
+    /// The size of the download when the latest connection began.
+    private var held: Int = 0
+    /// Where the latest request's range begins.
     private var start: Int = 0
     /// The offset after the latest range.
     private var end: Int?
@@ -60,15 +65,18 @@ struct RangeContinuation: Sendable {
         takeCookies(headers)
     }
 
+    /// How many of the bytes so far the latest request asks for again.
+    var overlap: Int { held - start }
+
     /// Whether a stream that has ended in order at this offset has completed the file.
     func isEnd(_ offset: Int) -> Bool {
         guard let total else { return end == nil }
         return offset == total && offset == end ?? total
     }
 
-    /// The request for the bytes from `offset` on, and the pause before it. Nil to start again.
+    /// The request for the overlap and the bytes from `offset` on, and the pause before it. Nil to start again.
     mutating func next(at offset: Int) -> (request: FetchRequest, pauseMs: Int)? {
-        if offset - exchange(&start, with: offset) >= Self.progressBytesMin {
+        if offset - exchange(&held, with: offset) >= Self.progressBytesMin {
             stalls = 0
             refusals = 0
         } else if exchange(&wasOverloaded, with: false) {
@@ -76,11 +84,12 @@ struct RangeContinuation: Sendable {
         } else {
             stalls += 1
         }
-        guard stalls <= Self.stallsMax, refusals <= Self.refusalsMax, offset < total ?? .max,
+        start = offset == end ? offset : max(0, offset - Self.overlapBytesMax)
+        guard stalls <= Self.stallsMax, refusals <= Self.refusalsMax, start < total ?? .max,
             offset <= end ?? .max
         else { return nil }
         var next = request
-        next.headers += [HeaderField("Range", "bytes=\(offset)-"), HeaderField("If-Range", validator.value)]
+        next.headers += [HeaderField("Range", "bytes=\(start)-"), HeaderField("If-Range", validator.value)]
         addCookies(to: &next.headers)
         return (next, 250 << max(stalls, refusals))
     }
