@@ -216,6 +216,8 @@ struct OriginLimiterTests {
 
     /// Advances by a second whenever it is read, and records a sleep's deadline without waiting.
     private struct HurriedClock: Clock {
+        typealias Duration = Swift.Duration
+
         let base = ManualClock()
         let deadline = Locked(Duration.zero)
         let minimumResolution = Duration.nanoseconds(1)
