@@ -74,7 +74,7 @@ struct RangeContinuation: Sendable {
         return offset == total && offset == end ?? total
     }
 
-    /// The request for the overlap and the bytes from `offset` on, and the pause before it. Nil to start again.
+    /// The request for the overlap and all that follows it, and the pause before it. Nil to start again.
     mutating func next(at offset: Int) -> (request: FetchRequest, pauseMs: Int)? {
         if offset - exchange(&held, with: offset) >= Self.progressBytesMin {
             stalls = 0
