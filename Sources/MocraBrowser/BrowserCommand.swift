@@ -118,13 +118,14 @@ struct BrowserCommand: Sendable {
 
     private static func noNamespace(isChosen: Bool) -> CrawlWarning {
         CrawlWarning(
-            code: "browser_protection", subject: "network namespace",
+            "browser_protection", subject: "network namespace",
             cause: "only Chromium's own settings keep the browser off the network",
             remedy: isChosen
                 ? "remove downloaders.browser.network_namespace" : namespacesOn)
     }
 
     private static let noSandbox = CrawlWarning(
-        code: "browser_protection", subject: "sandbox", cause: "pages run without Chromium's sandbox",
+        "browser_protection", subject: "sandbox",
+        cause: "pages run without Chromium's sandbox",
         remedy: "remove downloaders.browser.sandbox")
 }

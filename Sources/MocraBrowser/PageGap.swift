@@ -17,10 +17,7 @@ enum PageGap: Equatable {
 
     func warning(at url: WebURL) -> CrawlWarning {
         let (code, cause, remedy) = texts
-        var warning = CrawlWarning(
-            code: code, subject: String(url.host), example: url.href, cause: cause, remedy: remedy)
-        if case .unfinished = self { warning.severity = .limit }
-        return warning
+        return CrawlWarning(code, subject: String(url.host), example: url.href, cause: cause, remedy: remedy)
     }
 
     private var texts: (code: String, cause: String, remedy: String) {

@@ -270,7 +270,7 @@ actor PageNetwork {
             })
         else { return }
         warnings.append(
-            CrawlWarning(code: code, subject: host, example: example, cause: cause, remedy: remedy))
+            CrawlWarning(code, subject: host, example: example, cause: cause, remedy: remedy))
     }
 
     /// Errors are ignored: the page may have dropped the request, and the tab notices a lost browser.

@@ -69,7 +69,7 @@ extension RunSummary {
         let again = state.map { "mocra crawl --resume \($0) --from - --list, which skips those that it has" }
         progress.add(
             CrawlWarning(
-                code: Self.unreadCode, severity: .limit, example: example,
+                Self.unreadCode, example: example,
                 cause: "the list was not read to its end"
                     + (pipe.line > 0 ? ", but to line \(pipe.line)" : ""),
                 remedy: "pipe the inputs to " + (again ?? "another crawl")))

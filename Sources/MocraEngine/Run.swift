@@ -364,9 +364,6 @@ extension RunProgress {
     fileprivate mutating func warnAboutUndeliveredItems() {
         guard let count = sinks.map(\.undeliveredItems).max(), count > 0 else { return }
         counters.warnings.add(
-            CrawlWarning(
-                code: CrawlWarning.undeliveredCode, count: count,
-                cause: "the run was cancelled before a sink had confirmed these items, so it may lack them",
-                remedy: "to lose no item, pause a run and let its sinks catch up before you cancel it"))
+            CrawlWarning(CrawlWarning.undeliveredCode, count: count))
     }
 }

@@ -80,20 +80,11 @@ internal import Synchronization
         unsafe self.init(copy, url, queryEncoding, syntax, faults, recordsLinks: recordsLinks)
         if entities?.isComplete == false {
             faults.warn(
-                CrawlWarning(
-                    code: "xml_entity", example: url.href,
-                    cause: "an XML entity was not expanded because it is external, recursive or too large",
-                    remedy: "check the items for references such as &name;"))
+                CrawlWarning("xml_entity", example: url.href))
         }
         if unsafe tree.pointee.is_malformed {
             faults.warn(
-                CrawlWarning(
-                    code: "malformed_xml", example: url.href,
-                    cause:
-                        "the XML has mismatched, unclosed or too deeply nested tags",
-                    remedy:
-                        "check the items; if it was truncated, raise download_config.max_response_size"
-                ))
+                CrawlWarning("malformed_xml", example: url.href))
         }
     }
 

@@ -75,8 +75,6 @@ extension TextMatches {
 
 extension CrawlWarning {
     static func skippedJSON(_ error: ExtractionError, url: String?) -> CrawlWarning {
-        CrawlWarning(
-            code: "invalid_embedded_json", example: url ?? "", cause: "a block was skipped: \(error)",
-            remedy: "narrow the selector, or read the block with a regular expression")
+        CrawlWarning("invalid_embedded_json", example: url ?? "", cause: "a block was skipped: \(error)")
     }
 }

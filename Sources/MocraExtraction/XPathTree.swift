@@ -53,10 +53,7 @@ internal import MocraFastPath
         resolutions[expression.source] = resolution
         for prefix in resolution.unknownPrefixes {
             document.faults.warn(
-                CrawlWarning(
-                    code: "unknown_namespace_prefix", subject: prefix, example: document.url.href,
-                    cause: "an XPath expression uses a prefix that the document does not declare",
-                    remedy: "bind the prefix with `namespaces`, or use the document's own prefix"))
+                CrawlWarning("unknown_namespace_prefix", subject: prefix, example: document.url.href))
         }
         return resolution
     }

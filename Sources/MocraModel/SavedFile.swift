@@ -42,8 +42,6 @@ package final class SavedFile: Sendable {
     /// The warning about a name collision; nil without one.
     package func warning(for url: WebURL) -> CrawlWarning? {
         guard isRenamed else { return nil }
-        return CrawlWarning(
-            code: "file_renamed", example: "\(url.href) is in \(path)",
-            cause: "files got another name because theirs was taken", remedy: "use the paths in the items")
+        return CrawlWarning("file_renamed", example: "\(url.href) is in \(path)")
     }
 }

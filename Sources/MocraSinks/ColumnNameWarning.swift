@@ -5,8 +5,6 @@ extension CrawlWarning {
         let groups = Dictionary(grouping: Set(names)) { $0.lowercased() }.values.filter { $0.count > 1 }
         guard let example = groups.map({ $0.sorted().joined(separator: " and ") }).min() else { return nil }
         return CrawlWarning(
-            code: "similar_columns", subject: place, count: groups.reduce(0) { $0 + $1.count },
-            example: example, cause: "column names differ only in case, which SQL engines ignore",
-            remedy: "rename one of the fields")
+            "similar_columns", subject: place, count: groups.reduce(0) { $0 + $1.count }, example: example)
     }
 }

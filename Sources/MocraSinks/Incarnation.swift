@@ -92,10 +92,6 @@ package struct Incarnation: Codable, Sendable {
 
 extension CrawlWarning {
     package static func outputRestored(_ output: String, remedy: String) -> CrawlWarning {
-        CrawlWarning(
-            code: "output_restored", subject: output,
-            cause: "the run was restored from a backup and continues under a new name, so it may repeat items"
-                + " that were written after the backup",
-            remedy: remedy)
+        CrawlWarning("output_restored", subject: output, remedy: remedy)
     }
 }

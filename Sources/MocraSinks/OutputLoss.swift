@@ -41,17 +41,11 @@ final class OutputLoss: Sendable {
         case nil: []
         case .moved:
             [
-                CrawlWarning(
-                    code: CrawlWarning.outputMovedCode, subject: place,
-                    cause: "its file was moved away during the run, so it lacks the earlier items",
-                    remedy: "read it together with the earlier file; without that, submit the job again")
+                CrawlWarning(CrawlWarning.outputMovedCode, subject: place)
             ]
         case .lost:
             [
-                CrawlWarning(
-                    code: CrawlWarning.outputLostCode, subject: place, severity: .refused,
-                    cause: "its file was deleted, cut or replaced during the run, so earlier items are lost",
-                    remedy: "submit the job again, and use rotation for files that are shipped during a run")
+                CrawlWarning(CrawlWarning.outputLostCode, subject: place)
             ]
         }
     }

@@ -38,9 +38,8 @@ package final class RefusedItems: Sendable {
         guard count > 0, let path else { return [] }
         return [
             CrawlWarning(
-                code: "items_refused", subject: place, severity: .refused, count: count,
-                example: reason ?? "",
-                cause: "the sink refused items", remedy: "fix the cause, then import them from \(path)")
+                "items_refused", subject: place, count: count, example: reason ?? "",
+                remedy: "fix the cause, then import them from \(path)")
         ]
     }
 

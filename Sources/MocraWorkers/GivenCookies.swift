@@ -21,11 +21,7 @@ struct GivenCookies {
             let scoped = Self.applying(scope ?? "/", to: plain)
             cookies.append(scoped ?? plain)
             guard scoped == nil else { continue }
-            warning = CrawlWarning(
-                code: "spider_cookie_domain", example: request.url.withoutCredentials.href,
-                cause:
-                    "cookies for a foreign domain or a public suffix go only to their request's host",
-                remedy: "set each cookie on a request within its domain")
+            warning = CrawlWarning("spider_cookie_domain", example: request.url.withoutCredentials.href)
         }
     }
 

@@ -42,10 +42,7 @@ struct PageOutput {
         var output = output
         output.failure = CallbackFailure(failure, meta: [MetaKey.written: digests.joined(separator: " ")])
         output.warn(
-            CrawlWarning(
-                code: "spider_exception", example: page.url.href,
-                cause: "pages have only a part of their output, because the spider raised an exception",
-                remedy: "fix the spider, and requeue their dead letters"))
+            CrawlWarning("spider_exception", example: page.url.href))
         return output
     }
 
@@ -112,9 +109,6 @@ extension CrawlWarning {
     }
 
     static func invalidURL(_ text: String) -> CrawlWarning {
-        CrawlWarning(
-            code: "spider_invalid_url", example: Redaction.text(String(text.prefix(200))),
-            cause: "requests were dropped, because they have no valid http or https URL",
-            remedy: "skip such links in the spider")
+        CrawlWarning("spider_invalid_url", example: Redaction.text(String(text.prefix(200))))
     }
 }

@@ -54,7 +54,7 @@ final class SpiderStep: ExternalNode {
         guard let last else { return [] }
         func warning(_ code: String, _ what: String, _ failure: String, _ remedy: String) -> CrawlWarning {
             let cause = "\(what) failed: \(failure.prefix { $0 != "\n" })"
-            return CrawlWarning(code: code, severity: .limit, cause: cause, remedy: remedy)
+            return CrawlWarning(code, cause: cause, remedy: remedy)
         }
         let seeds = last.seedFailure.map {
             warning("spider_start_failed", "start", $0, "fix it, and requeue its dead letter")

@@ -177,6 +177,11 @@ struct ConfigurationCommand: AsyncParsableCommand {
             abstract: "Print the configuration reference as Markdown.",
             discussion: "Example: mocra config reference | less")
 
-        func run() throws { print(EngineConfiguration.reference, terminator: "") }
+        @Flag(help: "Print the warning codes instead.")
+        var warnings: Bool = false
+
+        func run() throws {
+            print(warnings ? WarningCode.reference : EngineConfiguration.reference, terminator: "")
+        }
     }
 }

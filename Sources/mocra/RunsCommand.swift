@@ -129,9 +129,11 @@ struct RunsCommand: AsyncParsableCommand {
         for fields in run["figures"]["warnings"].list {
             func text(_ name: String) -> String { fields[name].text ?? "" }
             let warning = CrawlWarning(
-                code: text("code"), subject: text("subject"), count: fields["count"].count,
+                code: text("code"), subject: text("subject"),
+                severity: CrawlWarning.Severity(rawValue: text("severity")) ?? .warning,
+                count: fields["count"].count,
                 example: text("example"), cause: text("cause"), remedy: text("remedy"))
-            print("  warning  \(warning)")
+            print("  \(warning.summaryLine)")
         }
     }
 

@@ -47,9 +47,6 @@ final class ParquetSink: FileSink, WarningSource {
 
 extension CrawlWarning {
     static func columnMismatch(in place: String, count: Int, column: String) -> CrawlWarning {
-        CrawlWarning(
-            code: "column_mismatch", subject: place, count: count, example: column,
-            cause: "values do not have their column's type",
-            remedy: "read them from the column _other, or declare the field's type")
+        CrawlWarning("column_mismatch", subject: place, count: count, example: column)
     }
 }

@@ -53,8 +53,7 @@ final class SeedWatch {
         guard waiting?.isEmpty != true else { return nil }
         let count = waiting?.reduce(0) { $0 + ((try? $1.open().record.count) ?? 1) }
         return CrawlWarning(
-            code: "seeds_waiting", severity: .limit, count: count ?? 1,
-            cause: "the crawl ended before it had queued these seeds of mocra seed",
+            "seeds_waiting", count: count ?? 1,
             remedy: "fetch them with mocra crawl --resume \(state)")
     }
 

@@ -150,16 +150,12 @@ struct DeclaredFiles: Sendable {
 
     private static func warning(_ url: String, _ failure: FetchFailure) -> CrawlWarning {
         CrawlWarning(
-            code: "file_failed", example: url,
-            cause: "files were not saved, the first because \(failure.message)",
-            remedy: "see the error in their items")
+            "file_failed", example: url,
+            cause: "files were not saved, the first because \(failure.message)")
     }
 
     private static func pageWarning(_ link: WebURL) -> CrawlWarning {
-        CrawlWarning(
-            code: "file_is_page", example: link.href,
-            cause: "links to files redirected to HTML pages, which were saved instead",
-            remedy: "check whether the site asks for a login")
+        CrawlWarning("file_is_page", example: link.href)
     }
 
     private struct Outcome: JSONRepresentable {

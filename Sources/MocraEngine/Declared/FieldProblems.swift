@@ -55,7 +55,7 @@ struct FieldProblems {
     func warnings(node: String, url: String) -> [CrawlWarning] {
         entries.map {
             CrawlWarning(
-                code: $0.code, subject: "\(node)/\($0.field.name)", count: $0.count,
+                $0.code, subject: "\(node)/\($0.field.name)", count: $0.count,
                 example: "\($0.example) at \(url)", cause: $0.cause, remedy: $0.remedy)
         }
     }

@@ -255,7 +255,7 @@ struct SitePage: Node, SitemapReadingNode {
         guard response.parent == nil else { return output }
         output.warn(
             CrawlWarning(
-                code: "out_of_scope", severity: .limit, example: response.url.href,
+                "out_of_scope", severity: .limit, example: response.url.href,
                 cause: "a seed redirects to another site, whose links were not checked",
                 remedy: "use that URL as the seed"))
         return output

@@ -319,24 +319,17 @@ struct SiteSitemap: Node {
 extension CrawlWarning {
     static func sitemapSeed(_ url: WebURL, isSpider: Bool = false) -> CrawlWarning {
         CrawlWarning(
-            code: "sitemap_seed", example: url.href,
-            cause: "a seed is a sitemap or a feed, and its entries were not followed",
+            "sitemap_seed", example: url.href,
             remedy: isSpider
                 ? "to crawl them, yield requests for them" : entriesRemedy)
     }
 
     static func linkedList(_ url: WebURL) -> CrawlWarning {
-        CrawlWarning(
-            code: "linked_list_unread", example: url.href,
-            cause: "a link led to a sitemap or a feed, whose entries were not followed", remedy: entriesRemedy
-        )
+        CrawlWarning("linked_list_unread", example: url.href, remedy: entriesRemedy)
     }
 
     fileprivate static func unusableEntries(_ count: Int, in url: WebURL) -> CrawlWarning {
-        CrawlWarning(
-            code: "entries_unusable", count: count, example: url.href,
-            cause: "entries of a sitemap or a feed have no http or https URL, or one that is too long",
-            remedy: "inspect the file with mocra fetch")
+        CrawlWarning("entries_unusable", count: count, example: url.href)
     }
 
     private static let entriesRemedy: String =

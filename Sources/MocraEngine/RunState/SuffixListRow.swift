@@ -16,11 +16,7 @@ enum SuffixListRow {
     /// Nil if the process uses the run's list.
     static func mismatch(in store: any Store) throws(StoreError) -> CrawlWarning? {
         guard try store.value(.meta, key) != value else { return nil }
-        return CrawlWarning(
-            code: "suffix_list_changed",
-            cause: "the run began with another public suffix list,"
-                + " so some domains' counts and cookies start again",
-            remedy: "in a cluster, give all nodes the same MOCRA_PUBLIC_SUFFIX_LIST")
+        return CrawlWarning("suffix_list_changed")
     }
 }
 

@@ -19,10 +19,9 @@ package struct Outage: Sendable, Equatable {
     /// For the summary of a run that has stopped waiting.
     var warning: CrawlWarning {
         CrawlWarning(
-            code: "outage", subject: part.rawValue, severity: .limit,
+            "outage", subject: part.rawValue,
             cause: "\(cause) after \(HumanText.duration(ms: durationMs)), so the remaining URLs were not"
-                + " fetched",
-            remedy: "repair it and resume the crawl; crawler.outage_max_secs sets how long to wait")
+                + " fetched")
     }
 }
 

@@ -28,18 +28,4 @@ extension CrawlWarning {
     package static let usageReservedCode: String = "usage_reserved"
     package static let undeliveredCode: String = "items_undelivered"
     static let usageUnknownCode: String = "usage_unknown"
-
-    private static let missedPageCodes: Set<String> = [
-        "cookie_gate", "form_rejected", hostBlockedCode, "invalid_embedded_json", "login_rejected",
-        "login_required", "malformed_xml", "needs_javascript", "pages_failed", "redirect_refused",
-        "render_failed", "render_replaced", "render_skipped",
-        "response_incomplete", "robots_unavailable", "seeds_unread", "selector_failed", "shared_redirect",
-        "shared_search", "sitemap_unreadable", trapCode, usageUnknownCode,
-    ]
-
-    /// Whether items may exist that the run has not seen.
-    var meansMissedPages: Bool {
-        severity == .limit || code.hasPrefix("pagination_") || code.hasSuffix("_limit")
-            || Self.missedPageCodes.contains(code)
-    }
 }

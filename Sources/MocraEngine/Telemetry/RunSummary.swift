@@ -85,7 +85,7 @@ extension RunSummary {
                 "note     and \(HumanText.count(progress.noticesLeftOut)) more: see the items or mocra why"
             )
         }
-        lines += warnings.map { "warning  \($0)" }
+        lines += (warnings.filter { !$0.mayMeanLoss } + warnings.filter(\.mayMeanLoss)).map(\.summaryLine)
         return lines.joined(separator: "\n")
     }
 

@@ -42,11 +42,7 @@ package struct RunVerdict {
         guard refusals.refused > 0, rules[.includedPage].matched == 0,
             rules.all(.include).allSatisfy({ $0.matched == 0 })
         else { return nil }
-        return CrawlWarning(
-            code: "include_unmatched", count: refusals.refused, example: refusals.example,
-            cause: "no link matched an include pattern, so none was followed",
-            remedy: "crawl again with an --include that matches the example; it is a regular expression for"
-                + " the whole URL, in which ? needs a backslash")
+        return CrawlWarning("include_unmatched", count: refusals.refused, example: refusals.example)
     }
 
     private var refusedSeedLinks: CrawlWarning? {
@@ -55,39 +51,28 @@ package struct RunVerdict {
         let worst: RuleCount? = (rules.all(.exclude) + [rules[.include, ""]]).max { $0.refused < $1.refused }
         let pattern: String = worst?.kind == .exclude ? "--exclude \(worst?.rule ?? "")" : "--include"
         return CrawlWarning(
-            code: "links_refused", count: links.refused, example: worst?.example ?? "",
-            cause: "URL patterns refused all links of the seeds, most often \(pattern)",
-            remedy: "crawl again with patterns that allow the example, or with --depth 0 for the seeds alone")
+            "links_refused", count: links.refused, example: worst?.example ?? "",
+            cause: "URL patterns refused all links of the seeds, most often \(pattern)")
     }
 
     private var unreadSeeds: CrawlWarning? {
         let (unread, skipped) = (rules[.unreadSeeds], rules[.skippedSeeds])
         guard rules[.otherSeeds].matched == 0, unread.matched + skipped.matched > 0 else { return nil }
         return CrawlWarning(
-            code: "seeds_without_links", count: unread.matched + skipped.matched,
-            example: unread.matched > 0 ? unread.example : skipped.example,
-            cause: "no seed gave links, because each was skipped or has a type without links",
-            remedy: "start from an HTML page, a sitemap or a feed; mocra why explains a skipped seed, and"
-                + " --depth 0 fetches the seeds alone")
+            "seeds_without_links", count: unread.matched + skipped.matched,
+            example: unread.matched > 0 ? unread.example : skipped.example)
     }
 
     private var mergedLinks: CrawlWarning? {
         let merged: RuleCount = rules[.mergedLinks]
         guard merged.matched > 0 else { return nil }
-        return CrawlWarning(
-            code: "links_merged", count: merged.matched, example: merged.example,
-            cause: "--drop-param '*' turned several links of a page into one URL, so pages that a parameter"
-                + " selects were not fetched",
-            remedy: "crawl again, and name the parameters to drop")
+        return CrawlWarning("links_merged", count: merged.matched, example: merged.example)
     }
 
     private var unreadSitemaps: CrawlWarning? {
         let unread: Int = rules[.listedSitemaps].matched - rules[.endedSitemaps].matched
         guard unread > 0 else { return nil }
-        return CrawlWarning(
-            code: "sitemaps_unread", count: unread,
-            cause: "a limit left sitemaps unread, so the ledger lacks the pages that they list",
-            remedy: "resume with a higher limit")
+        return CrawlWarning("sitemaps_unread", count: unread)
     }
 
     // MARK: Files
@@ -110,11 +95,7 @@ package struct RunVerdict {
         let other: RuleCount =
             [rules[.saveMatch, ""], rules[.saveType, ""]].first { $0.refused > 0 } ?? types[0]
         return [
-            CrawlWarning(
-                code: "no_files_saved", count: max(1, other.refused), example: other.example,
-                cause: "no response was a file that the options for saving accept",
-                remedy: "check that --include, --exclude and --allow-host let the crawl reach the files, and"
-                    + " that --save-type and --save-match accept them")
+            CrawlWarning("no_files_saved", count: max(1, other.refused), example: other.example)
         ]
     }
 
@@ -124,9 +105,7 @@ package struct RunVerdict {
         guard let worst = all.max(by: { $0.refused < $1.refused }) else { return nil }
         let flag: String = worst.kind == .excludedFile ? "--exclude" : "--include"
         return CrawlWarning(
-            code: "files_refused", count: all.reduce(0) { $0 + $1.refused }, example: worst.example,
-            cause: "no file of type \(worst.rule) was saved, because \(flag) refused the links to them",
-            remedy: "crawl again with a further --include that matches the example, or an --exclude that does"
-                + " not")
+            "files_refused", count: all.reduce(0) { $0 + $1.refused }, example: worst.example,
+            cause: "no file of type \(worst.rule) was saved, because \(flag) refused the links to them")
     }
 }

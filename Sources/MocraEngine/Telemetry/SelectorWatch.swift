@@ -54,10 +54,8 @@ final class SelectorWatch: Sendable {
             guard case .missed(let pages, let example) = state, pages >= pagesMin, !marks.contains(key.mark)
             else { return nil }
             return CrawlWarning(
-                code: "selector_unmatched", subject: "\(key.module)/\(key.step) \(key.selector)",
-                count: pages,
-                example: example.href, cause: "the selector found nothing on any page",
-                remedy: "try it with mocra shell")
+                "selector_unmatched", subject: "\(key.module)/\(key.step) \(key.selector)", count: pages,
+                example: example.href)
         }
         return warnings.sorted { $0.subject < $1.subject }
     }

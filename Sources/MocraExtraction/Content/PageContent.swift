@@ -139,20 +139,16 @@ extension PageContent {
     /// The warning about content that is missing or incomplete.
     package func warning(for url: WebURL) -> CrawlWarning? {
         if isTruncated {
-            return CrawlWarning(
-                code: "content_limit", severity: .limit, example: url.href,
-                cause: "content was cut off because the page expands far beyond its size",
-                remedy: "extract the part that you need with a selector")
+            return CrawlWarning("content_limit", example: url.href)
         }
         if textlessPageCount > 0 {
             return CrawlWarning(
-                code: "pdf_pages_without_text", example: url.href,
-                cause: "a PDF has no text on \(textlessPageCount) of its \(pageCount) pages",
-                remedy: "if they are scanned and not blank, download it and run OCR on it")
+                "pdf_pages_without_text", example: url.href,
+                cause: "a PDF has no text on \(textlessPageCount) of its \(pageCount) pages")
         }
         guard body.isEmpty || lettersLeftOut > 0 else { return nil }
         return CrawlWarning(
-            code: body.isEmpty ? "no_content" : "content_left_out", example: url.href,
+            body.isEmpty ? "no_content" : "content_left_out", example: url.href,
             cause: body.isEmpty
                 ? "pages have no main content" : "the main content leaves out code or much text",
             remedy: "to keep all of the text, use --whole-page (in a module: whole_page = true)")
@@ -165,6 +161,6 @@ extension ContentError {
         remedy: "only PDF, DOCX, ODT and EPUB are converted; save other documents with --save")
 
     package func warning(for url: WebURL) -> CrawlWarning {
-        CrawlWarning(code: code, example: url.href, cause: cause, remedy: remedy)
+        CrawlWarning(code, example: url.href, cause: cause, remedy: remedy)
     }
 }

@@ -93,8 +93,5 @@ struct JobMove {
 }
 
 extension CrawlWarning {
-    static let notSharded: CrawlWarning = CrawlWarning(
-        code: "not_sharded",
-        cause: "the run is on one node, and starts again from its seeds if that node's disk is lost",
-        remedy: "move it to the shards with mocra runs ID --stop, and then --move")
+    static let notSharded: CrawlWarning = CrawlWarning("not_sharded")
 }

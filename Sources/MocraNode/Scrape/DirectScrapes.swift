@@ -69,7 +69,7 @@ final class DirectScrapes: Sendable {
             (record, summary) = try await pass(.skip, record)
             found = summary.warnings + found.filter { $0.code.hasPrefix("sitemap_") }
         }
-        var warnings = found.filter { $0.severity == .limit || !JobStatus.expectedWarnings.contains($0.code) }
+        var warnings = found.filter { !$0.isRoutine }
             .map(\.description)
         if wanted == .only, !map.hasSitemap { warnings.append(JobStatus.nothingListed) }
         if map.isOverSizeLimit { warnings.append("the list is incomplete: it has reached its size limit") }

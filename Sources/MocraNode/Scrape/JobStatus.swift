@@ -5,8 +5,6 @@ import MocraFastPath
 struct JobStatus {
     static let names = ["scraping", "completed", "failed", "cancelled"]
 
-    /// Warnings that are not reported, since most crawls look for a sitemap and meet links to other sites.
-    static let expectedWarnings = ["sitemap_missing", "out_of_scope"]
     static let nothingListed = "sitemap is \"only\", and no sitemap lists another page below the URL"
 
     let id: String
@@ -28,7 +26,7 @@ struct JobStatus {
         }
         // Many sites have no robots.txt.
         warnings += record.figures.notices.filter { $0.hasPrefix("http") && !$0.contains("/robots.txt: ") }
-        warnings += (record.figures.warnings ?? []).filter { !Self.expectedWarnings.contains($0.code) }.map(
+        warnings += (record.figures.warnings ?? []).filter { !$0.isRoutine }.map(
             \.description)
         let createdMs = UUIDv7(id).map { Int64(clamping: $0.milliseconds) } ?? 0
         expiresAt = WallClockInstant(

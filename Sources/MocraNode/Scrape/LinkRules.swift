@@ -89,10 +89,7 @@ struct LinkRules: Sendable {
             }
             guard let isWanted = matchesPatterns(request.url, faults, until: deadline) else {
                 output.warn(
-                    CrawlWarning(
-                        code: "pattern_limit", severity: .limit, example: request.url.href,
-                        cause: "links were left out because a path pattern took too long",
-                        remedy: "simplify includePaths and excludePaths"))
+                    CrawlWarning("pattern_limit", example: request.url.href))
                 break
             }
             if isWanted { accepted.append(request) }

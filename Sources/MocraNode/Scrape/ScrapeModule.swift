@@ -127,10 +127,7 @@ private struct ScrapeStep: Node, SitemapReadingNode {
             emit(response, to: &output)
         } else {
             output.warn(
-                CrawlWarning(
-                    code: "unsupported_type", example: response.url.href,
-                    cause: "linked files that are neither text nor PDF have no document",
-                    remedy: "download them with mocra crawl --save"))
+                CrawlWarning("unsupported_type", example: response.url.href))
         }
         if module.isCrawling { followLinks(of: response, &output) }
         return output
@@ -180,11 +177,7 @@ private struct ScrapeStep: Node, SitemapReadingNode {
     }
 
     private static func allLinksRefused(example: WebURL) -> CrawlWarning {
-        CrawlWarning(
-            code: "seed_links_refused", example: example.href,
-            cause: "no link of the first page was followed, because none is below its path and allowed by the"
-                + " patterns",
-            remedy: "start higher up, set crawlEntireDomain, or change includePaths and excludePaths")
+        CrawlWarning("seed_links_refused", example: example.href)
     }
 
     private func emit(_ response: borrowing Response, to output: inout NodeOutput) {

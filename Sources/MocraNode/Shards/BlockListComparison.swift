@@ -26,10 +26,9 @@ struct BlockListComparison {
         }
         guard groups.count > 1 else { return others }
         let warning = CrawlWarning(
-            code: Self.code,
+            Self.code,
             cause: "the block lists differ between nodes (\(groups.sorted().joined(separator: " / "))), so a"
-                + " site that only some of them list may still be fetched",
-            remedy: "give all nodes the same entries in frontier.block_lists")
+                + " site that only some of them list may still be fetched")
         return others + [warning]
     }
 }

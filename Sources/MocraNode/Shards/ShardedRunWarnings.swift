@@ -38,17 +38,12 @@ struct ShardedRunWarnings {
             }
             let later = other == version ? "a changed definition" : "version \(other)"
             upgrades[name] = CrawlWarning(
-                code: Self.upgradeCode, subject: name,
+                Self.upgradeCode, subject: name,
                 cause: "the run began with version \(version) of the module and continued with \(later), so"
-                    + " its items may come from both",
-                remedy: "for items of one version, dispatch the run again")
+                    + " its items may come from both")
         }
         let losses = (run.damagedShards ?? []).map { shard in
-            CrawlWarning(
-                code: Self.lossCode, subject: "shard \(shard)",
-                cause: "the broker lost records of the shard, so pages of its domains and their items may be"
-                    + " missing or repeated",
-                remedy: "for a complete result, dispatch the run again")
+            CrawlWarning(Self.lossCode, subject: "shard \(shard)")
         }
         noteOutputs(in: others)
         let own = [Self.upgradeCode, Self.lossCode] + Self.outputCodes
@@ -68,15 +63,11 @@ extension CrawlWarning {
     /// Its subject is the node, and its example the identity of that node's data directory.
     static func outputMissing(of writer: OutputWriter) -> CrawlWarning {
         guard writer.recovery != .automatic else {
-            return CrawlWarning(
-                code: archivePendingCode, subject: writer.node, example: writer.disk,
-                cause: "the node was lost before it had uploaded some WARC records or tar shards, and their"
-                    + " pages have not been fetched again yet",
-                remedy: "let the run continue, or start the node with its data directory")
+            return CrawlWarning(archivePendingCode, subject: writer.node, example: writer.disk)
         }
         let output = writer.hasItemFiles ? "its output files" : "the WARC records on its disk"
         return CrawlWarning(
-            code: outputMissingCode, subject: writer.node, example: writer.disk,
+            outputMissingCode, subject: writer.node, example: writer.disk,
             cause:
                 "the node was lost during the run and is not back with its data directory, so \(output) may"
                 + " be missing",

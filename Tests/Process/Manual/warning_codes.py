@@ -1,38 +1,39 @@
-"""docs/warnings.md has every warning code of the sources."""
+"""The table of warning codes agrees with docs/warnings.md and with the sources."""
 
-import os
-import shutil
+import re
 import subprocess
-from pathlib import Path
 
-import pytest
-from harness import ROOT
+from harness import MOCRA, ROOT
 
-# The ways in which the sources make a warning.
-PLANTED = {
-    "Sources/Literal.swift": 'CrawlWarning(code: "planted_code", cause: "a, (b)", remedy: "c \\(d("e"))")',
-    "Sources/Constant.swift": 'let newCode = "planted_code"\nCrawlWarning(code: Self.newCode, cause: text)',
-    "Sources/Chosen.swift": 'let name = isNew ? "planted_code" : old\nCrawlWarning(code: name, cause: text)',
-    "python/mocra_crawler/planted.py": 'warn(CrawlWarning("planted_code", "a cause", "a remedy"))',
-}
+TABLE = ROOT / "Sources/MocraSupport/Warnings"
+# A converter puts these together from its name or the kind of its document.
+COMPOSED = re.compile(r"(pdf|document|pdftotext|pandoc)_[a-z]+")
 
 
-def check(*options: str | Path) -> subprocess.CompletedProcess[str]:
-    command = [ROOT / "scripts/generate-warning-reference", "--check", *options]
-    return subprocess.run(command, capture_output=True, text=True, check=False)
+def reference():
+    command = [MOCRA, "config", "reference", "--warnings"]
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
 
-def test_the_reference_has_every_warning_code() -> None:
-    done = check()
-    assert done.returncode == 0, done.stderr
+def declared():
+    return set(re.findall(r"^\| \[?`(\w+)`", reference(), re.MULTILINE))
 
 
-@pytest.mark.parametrize("name", PLANTED)
-def test_a_code_that_the_reference_lacks_fails_the_check(tmp_path: Path, name: str) -> None:
-    for folder in ("Sources", "python/mocra_crawler"):
-        shutil.copytree(ROOT / folder, tmp_path / folder, copy_function=os.symlink)
-    for folder in ("docs", "scripts"):
-        (tmp_path / folder).symlink_to(ROOT / folder)
-    (tmp_path / name).write_text(PLANTED[name])
-    done = check("--root", tmp_path)
-    assert done.returncode == 1 and "planted_code" in done.stderr, done.stderr
+def sources(pattern):
+    return "".join(path.read_text() for path in ROOT.glob(pattern) if path.parent != TABLE)
+
+
+def test_the_reference_is_the_table():
+    assert (ROOT / "docs/warnings.md").read_text() == reference(), "run mocra config reference --warnings"
+
+
+def test_every_code_of_the_sources_has_a_row():
+    text = sources("Sources/**/*.swift") + sources("python/mocra_crawler/**/*.py")
+    used = set(re.findall(r'CrawlWarning\(\s*(?:code: )?"(\w+)"', text))
+    assert "include_unmatched" in used and "spider_state" in used
+    assert used - declared() == set()
+
+
+def test_every_row_has_a_use():
+    text = sources("Sources/**/*.swift") + sources("python/mocra_crawler/**/*.py")
+    assert [code for code in declared() if f'"{code}"' not in text and not COMPOSED.fullmatch(code)] == []

@@ -128,9 +128,6 @@ extension CrawlWarning {
     package static func unmatchable(includes: [TextPattern]) -> CrawlWarning? {
         let wrong: [TextPattern] = includes.filter { !$0.mayMatchURL }
         guard let first = wrong.first else { return nil }
-        return CrawlWarning(
-            code: "include_unmatchable", count: wrong.count, example: first.description,
-            cause: "an --include pattern can match no URL, because ^ stands for the start of http or https",
-            remedy: "remove the ^, or write ^https?://[^/]+ before a path")
+        return CrawlWarning("include_unmatchable", count: wrong.count, example: first.description)
     }
 }

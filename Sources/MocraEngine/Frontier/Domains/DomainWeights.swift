@@ -198,7 +198,7 @@ final class DomainWeights: Sendable {
         guard leader.pages >= 500, leader.pages * 3 >= total * 2, hasOtherDomains.load(ordering: .relaxed)
         else { return nil }
         return CrawlWarning(
-            code: "dominant_domain", subject: leader.name, count: leader.pages,
+            "dominant_domain", subject: leader.name, count: leader.pages,
             cause: "one domain took \(leader.pages * 100 / total)% of the pages of an open crawl",
             remedy: "limit it with mocra domains budget \(leader.name) PAGES, or with mocra domains block")
     }

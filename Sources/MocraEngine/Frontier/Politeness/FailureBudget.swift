@@ -234,13 +234,10 @@ extension CrawlWarning {
     /// - Parameter retryAt: The end of the host's Retry-After, if that is why it was abandoned.
     static func hostAbandoned(_ host: String, retryAt: WallClockInstant?) -> CrawlWarning {
         guard let retryAt else {
-            return CrawlWarning(
-                code: "hosts_abandoned", example: host,
-                cause: "hosts were still failing when the crawl had no other work left",
-                remedy: "resume the crawl with --retry-failed, and use --patience to wait longer")
+            return CrawlWarning("hosts_abandoned", example: host)
         }
         return CrawlWarning(
-            code: "hosts_abandoned", subject: host,
+            "hosts_abandoned", subject: host,
             cause: "its Retry-After forbids requests until \(retryAt), which is longer than the crawl waits",
             remedy: "resume the crawl with --retry-failed after that time, or now with a longer --patience")
     }

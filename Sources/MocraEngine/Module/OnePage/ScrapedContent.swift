@@ -56,7 +56,7 @@ package struct ScrapedContent: Sendable {
 
     /// The warning with which a step reports that its page's content lacks something.
     package static func warning(_ cause: String, at url: WebURL) -> CrawlWarning {
-        CrawlWarning(code: gapCode, example: url.href, cause: cause, remedy: "see each document's warning")
+        CrawlWarning(gapCode, example: url.href, cause: cause)
     }
 
     /// A sentence for each gap that concerns the page's content.

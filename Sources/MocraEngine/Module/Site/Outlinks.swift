@@ -33,10 +33,7 @@ struct Outlinks: JSONRepresentable {
         }
         guard response.takeExtractionFault() != nil || isTruncated else { return }
         output.warn(
-            CrawlWarning(
-                code: "outlinks_incomplete", example: response.url.href,
-                cause: "pages have too many or too deeply nested links, so their outlinks are incomplete",
-                remedy: "keep such pages whole with -o FILE.warc.gz"))
+            CrawlWarning("outlinks_incomplete", example: response.url.href))
     }
 
     /// The anchor text. For an `area` or a linked image, it is the `alt` text.

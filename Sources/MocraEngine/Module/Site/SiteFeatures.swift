@@ -89,10 +89,7 @@ package final class SiteFeatures: Sendable {
         // Only --assets promises all that a page shows, which includes these kinds.
         if let first = found.skippedMedia.first, assets.isSuperset(of: [.script, .file]) {
             output.warn(
-                CrawlWarning(
-                    code: "media_skipped", count: found.skippedMedia.count, example: first.href,
-                    cause: "--assets leaves out audio and video, which can be huge",
-                    remedy: "to fetch them, add --save-type audio,video, which also works for WARC output"))
+                CrawlWarning("media_skipped", count: found.skippedMedia.count, example: first.href))
         }
         // `nofollow` is about links, and assets are part of the page.
         output.follow(contentsOf: found.requests)

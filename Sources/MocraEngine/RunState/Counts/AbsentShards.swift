@@ -76,10 +76,7 @@ package struct AbsentShards: Sendable {
 
     var warnings: [CrawlWarning] {
         entries.map { shard, entry in
-            CrawlWarning(
-                code: Self.warningCode, subject: "\(shard)", severity: .limit, count: max(1, entry.queued),
-                cause: "the shard was dropped, so its URLs and new links to its hosts are waiting",
-                remedy: "run `mocra shard import FILE`, then resume")
+            CrawlWarning(Self.warningCode, subject: "\(shard)", count: max(1, entry.queued))
         }
     }
 }

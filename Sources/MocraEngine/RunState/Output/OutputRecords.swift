@@ -82,16 +82,14 @@ final class OutputRecords: Sendable {
     func warnings(_ counters: RunCounters) -> [CrawlWarning] {
         let unsorted = archives.compactMap(\.unsortedIndex).map {
             CrawlWarning(
-                code: "index_unsorted", subject: $0, count: 1,
-                cause: "it is too large to sort during a stop, and replay tools need it sorted",
-                remedy: "resume the crawl until it ends, or run `LC_ALL=C sort -o FILE FILE` on it")
+                "index_unsorted", subject: $0, count: 1,
+                cause: "it is too large to sort during a stop, and replay tools need it sorted")
         }
         let restarted = restartedOutputs.map {
             CrawlWarning(
-                code: CrawlWarning.outputRestartedCode, subject: SinkNames.subject(of: $0),
+                CrawlWarning.outputRestartedCode, subject: SinkNames.subject(of: $0),
                 cause:
-                    "its file was moved away or has lost rows, so it starts again without the earlier items",
-                remedy: "read it together with the earlier file; without that, crawl again")
+                    "its file was moved away or has lost rows, so it starts again without the earlier items")
         }
         let lost = lostParts.map { CrawlWarning.directoryLost(SinkNames.subject(of: $0)) }
         return unsorted + restarted + lost + incompleteOutputs(counters)
@@ -103,7 +101,7 @@ final class OutputRecords: Sendable {
         guard !all.keys.contains(where: Incarnation.isContinuation) else { return [] }
         let restarted = restartedArchives.map {
             CrawlWarning(
-                code: CrawlWarning.outputIncompleteCode, subject: SinkNames.subject(of: $0), count: 1,
+                CrawlWarning.outputIncompleteCode, subject: SinkNames.subject(of: $0), count: 1,
                 cause: "it no longer has the earlier passes, to whose bodies its revisit records refer",
                 remedy: "replay it together with the earlier file, or crawl again with --fresh")
         }
@@ -114,8 +112,7 @@ final class OutputRecords: Sendable {
                 guard missed > 0 else { return nil }
                 let mayBeUnfinished = record.absentSince != nil && record.end?.length ?? 0 > 0
                 return CrawlWarning(
-                    code: CrawlWarning.outputIncompleteCode, subject: SinkNames.subject(of: name),
-                    count: missed,
+                    CrawlWarning.outputIncompleteCode, subject: SinkNames.subject(of: name), count: missed,
                     cause:
                         "it lacks the \(record.isArchive ? "pages" : "items") from while it was not one of"
                         + " this crawl's outputs",
@@ -135,8 +132,7 @@ extension CrawlWarning {
     static func directoryLost(_ place: String, ofPasses: Bool = false) -> CrawlWarning {
         let option: String = ofPasses ? "--write-unchanged" : "--fresh"
         return CrawlWarning(
-            code: "output_directory_lost", subject: place,
-            cause: "the earlier files are all gone, and are not written again",
+            "output_directory_lost", subject: place,
             remedy: "unless you have moved them on purpose, restore them or crawl again with \(option)")
     }
 }
@@ -151,7 +147,7 @@ extension RunProgress {
             all.removeSubrange(first...)
             all.append(
                 CrawlWarning(
-                    code: CrawlWarning.outputIncompleteCode, count: joined.count, example: joined[0].subject,
+                    CrawlWarning.outputIncompleteCode, count: joined.count, example: joined[0].subject,
                     cause: "each of these outputs has only a part of the crawl",
                     remedy: "read them together; --json lists what each one lacks"))
         }

@@ -69,10 +69,6 @@ extension CrawlWarning {
     package static let repeatedItemsCode: String = "items_repeated"
 
     package static func repeatedItems(in sink: String) -> CrawlWarning {
-        CrawlWarning(
-            code: repeatedItemsCode, subject: sink,
-            cause: "a shard was interrupted before the output had confirmed its last items, so these may have"
-                + " been written twice",
-            remedy: "deduplicate on _mocra_id")
+        CrawlWarning(repeatedItemsCode, subject: sink)
     }
 }

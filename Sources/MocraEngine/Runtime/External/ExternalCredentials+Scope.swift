@@ -22,11 +22,7 @@ extension ExternalCredentials {
                 continue
             }
             gaps.add(
-                CrawlWarning(
-                    code: "spider_header_withheld", subject: field.name, example: request.url.href,
-                    cause: "this default header was not sent beyond the origins of the start requests",
-                    remedy: "list the site in allowed_domains and use HTTPS, or set the header on the request"
-                ))
+                CrawlWarning("spider_header_withheld", subject: field.name, example: request.url.href))
         }
     }
 

@@ -103,9 +103,6 @@ final class FailureConfirmer {
 
 extension CrawlWarning {
     fileprivate static func unconfirmedFailure(_ url: WebURL) -> CrawlWarning {
-        CrawlWarning(
-            code: "unconfirmed_failures", example: url.href,
-            cause: "requests failed while the path to the web was overloaded or unreliable, so their sites"
-                + " may be working", remedy: "resume the crawl with --retry-failed")
+        CrawlWarning("unconfirmed_failures", example: url.href)
     }
 }

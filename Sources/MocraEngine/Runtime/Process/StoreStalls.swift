@@ -15,9 +15,6 @@ final class StoreStalls: Sendable {
     var warning: CrawlWarning? {
         let count = seconds.load(ordering: .relaxed)
         guard count >= Self.secondsMin else { return nil }
-        return CrawlWarning(
-            code: "store_stalled", count: count,
-            cause: "RocksDB delayed writes for this many seconds, because flushes or compactions fell behind",
-            remedy: "put the state on a faster disk, or allow the process more CPUs and memory")
+        return CrawlWarning("store_stalled", count: count)
     }
 }

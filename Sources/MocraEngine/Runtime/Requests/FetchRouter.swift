@@ -33,10 +33,7 @@ final class FetchRouter: Sendable {
         guard usesProxies else { return [] }
         let pools = ([defaultPool] + modules.map(\.proxyPool)).compactMap(\.self)
         return Dictionary(grouping: pools, by: \.id).values.flatMap { $0[0].pauses }.map { proxy, count in
-            CrawlWarning(
-                code: "bad_proxy", subject: proxy.description, count: count,
-                cause: "the proxy was paused, because its requests failed or sites refused them",
-                remedy: "repair it, or remove it from the proxies")
+            CrawlWarning("bad_proxy", subject: proxy.description, count: count)
         }
     }
 

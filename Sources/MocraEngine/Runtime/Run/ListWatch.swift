@@ -47,24 +47,18 @@ final class ListWatch: Sendable {
     func report(to progress: inout RunProgress) {
         if let skipped = plan.blockLists?.skippedRules, !skipped.isEmpty {
             progress.counters.warnings.add(
-                CrawlWarning(
-                    code: "block_rules_skipped", cause: skipped.joined(separator: "; "),
-                    remedy: "use --exclude for paths, and delete a domain's block to allow it"))
+                CrawlWarning("block_rules_skipped", cause: skipped.joined(separator: "; ")))
         }
         let failures =
             (plan.blockLists?.failures ?? []).map { ("block_list_unreadable", $0) }
             + plan.filter.lists.flatMap(\.failures).map { ("pattern_list_unreadable", $0) }
         for (code, failure) in failures {
             progress.counters.warnings.add(
-                CrawlWarning(
-                    code: code, cause: "\(failure); the list's earlier entries still apply",
-                    remedy: "correct the file"))
+                CrawlWarning(code, cause: "\(failure); the list's earlier entries still apply"))
         }
         for path in FilledLists(plan).blankPaths {
             progress.counters.warnings.add(
-                CrawlWarning(
-                    code: "list_empty", example: path, cause: "a block list or pattern file is empty",
-                    remedy: "restore it, or write a comment line into it if it is meant to have no entries"))
+                CrawlWarning("list_empty", example: path))
         }
     }
 }

@@ -99,7 +99,7 @@ final class LostDirectories: Feature, VerdictStage {
             guard each.watch.hasLostFiles else { continue }
             progress.counters.warnings.add(
                 CrawlWarning(
-                    code: CrawlWarning.outputIncompleteCode, subject: each.watch.directory,
+                    CrawlWarning.outputIncompleteCode, subject: each.watch.directory,
                     cause: "it was moved or deleted during the crawl, and lacks the files from before that",
                     remedy: "restore those files, or crawl again"))
         }

@@ -82,10 +82,6 @@ struct SampleUploads: Sendable {
 
 extension CrawlWarning {
     fileprivate static func tarShardLost(_ name: String, _ page: OutputPage) -> CrawlWarning {
-        CrawlWarning(
-            code: "tar_shard_lost", subject: name, example: page.url,
-            cause:
-                "its node had not uploaded it in time, so its files were queued again, and get second items",
-            remedy: "drop the items that name this shard")
+        CrawlWarning("tar_shard_lost", subject: name, example: page.url)
     }
 }

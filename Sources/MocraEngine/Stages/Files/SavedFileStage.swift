@@ -90,16 +90,12 @@ extension RobotsDirectives {
 
 extension CrawlWarning {
     fileprivate static func fileMismatch(_ url: WebURL) -> CrawlWarning {
-        CrawlWarning(
-            code: "file_mismatch", subject: String(url.host), example: url.href,
-            cause: "responses had the type of a file, but were empty or HTML pages, and were not saved",
-            remedy: "inspect one with mocra fetch; the site may need a cookie or a Referer header")
+        CrawlWarning("file_mismatch", subject: String(url.host), example: url.href)
     }
 
     fileprivate static func noindexFile(_ url: WebURL, directive: String) -> CrawlWarning {
         CrawlWarning(
-            code: "noindex_files", example: url.href,
-            cause: "files were saved although they have the directive \(directive)",
-            remedy: "to leave such files out, crawl again with --purpose")
+            "noindex_files", example: url.href,
+            cause: "files were saved although they have the directive \(directive)")
     }
 }

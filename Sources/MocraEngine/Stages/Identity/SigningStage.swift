@@ -39,15 +39,9 @@ final class SigningStage: Feature, SendStage, ResponseStage {
 
     func report(to progress: inout RunProgress) {
         progress.counters.warnings.add(
-            CrawlWarning(
-                code: "identity_expired", count: unsignedCount.load(ordering: .relaxed),
-                cause: "requests were not signed, because no key of the identity was valid",
-                remedy: "run mocra identity rotate"))
+            CrawlWarning("identity_expired", count: unsignedCount.load(ordering: .relaxed)))
         guard signer.isStale else { return }
         progress.counters.warnings.add(
-            CrawlWarning(
-                code: "identity_unreadable",
-                cause: "the identity file became unusable, so its earlier keys sign",
-                remedy: "restore the file"))
+            CrawlWarning("identity_unreadable"))
     }
 }

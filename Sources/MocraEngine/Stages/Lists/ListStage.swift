@@ -72,9 +72,6 @@ final class ListStage: Feature, HeaderStage, GiveUpStage, VerdictStage {
 
 extension CrawlWarning {
     fileprivate static func invalidInput(_ input: ListInput) -> CrawlWarning {
-        CrawlWarning(
-            code: "invalid_inputs", example: "line \(input.line): \(input.problem)",
-            cause: "inputs are not valid HTTP or HTTPS URLs",
-            remedy: "see the rows whose error is invalid_url")
+        CrawlWarning("invalid_inputs", example: "line \(input.line): \(input.problem)")
     }
 }

@@ -21,10 +21,7 @@ final class SuppliedSessionStage: Feature, ResponseStage {
         guard hasSession[attempt.module], isList || attempt.isInScope else { return .next }
         if response.status == 401, source.origin == response.url.origin {
             attempt.gaps.add(
-                CrawlWarning(
-                    code: "session_refused", example: source.href,
-                    cause: "pages returned 401: the session has expired, or may not open them",
-                    remedy: "crawl them again with a fresh session"))
+                CrawlWarning("session_refused", example: source.href))
         }
         guard isList, !LoginForm.isLoginURL(source), !LoginForm.isLogoutURL(source),
             let field = LoginForm.passwordField(of: response),

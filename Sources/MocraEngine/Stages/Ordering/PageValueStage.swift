@@ -82,24 +82,19 @@ extension CompiledModule {
 
 extension CrawlWarning {
     fileprivate static func seedForbidsLinks(_ url: WebURL) -> CrawlWarning {
-        CrawlWarning(
-            code: "seed_nofollow", example: url.href,
-            cause: "a seed has a nofollow directive, so none of its links was followed",
-            remedy: "start from another page, or use --robots ignore if the site is yours")
+        CrawlWarning("seed_nofollow", example: url.href)
     }
 
     fileprivate static func mirror(_ name: String, of original: String) -> CrawlWarning {
         CrawlWarning(
-            code: "mirror", subject: name,
-            cause: "the host serves the same pages as \(original), so links to it were followed there",
-            remedy: "to fetch both, crawl again with --set frontier.merge_mirrors=false")
+            "mirror", subject: name,
+            cause: "the host serves the same pages as \(original), so links to it were followed there")
     }
 
     fileprivate static func unindexedPattern(_ expression: String, _ url: WebURL, count: Int) -> CrawlWarning
     {
         CrawlWarning(
-            code: "noindex_pattern", subject: expression, count: count, example: url.href,
-            cause: "every page with such a URL has a noindex directive, and gave no item",
+            "noindex_pattern", subject: expression, count: count, example: url.href,
             remedy: "skip them with --exclude '\(expression)'")
     }
 }

@@ -83,9 +83,6 @@ final class LocalOutput: Feature, VerdictStage {
 
 extension CrawlWarning {
     fileprivate static func outputIncomplete(_ page: OutputPage) -> CrawlWarning {
-        CrawlWarning(
-            code: "output_not_refetched", subject: page.node, example: page.url,
-            cause: "the node's files have the output of these pages, whose requests cannot be repeated",
-            remedy: "start the node with its data directory, or see the other nodes' logs for the URLs")
+        CrawlWarning("output_not_refetched", subject: page.node, example: page.url)
     }
 }

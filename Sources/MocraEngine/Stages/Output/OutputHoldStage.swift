@@ -58,8 +58,7 @@ final class OutputHoldStage: Feature, ResponseStage, VerdictStage {
         let remedy = outbox == nil ? "crawl again" : "resume it"
         progress.counters.warnings.add(
             CrawlWarning(
-                code: "output_kept", count: hold.files.count, example: hold.files[0],
-                cause: "no page succeeded, so nothing was written and the earlier output was kept",
+                "output_kept", count: hold.files.count, example: hold.files[0],
                 remedy: "for this crawl's failures, \(remedy) with another -o"))
     }
 }

@@ -121,7 +121,7 @@ struct HistoryOpening {
             } else if module.changes?.writesUnchanged != true {
                 warnings.append(
                     CrawlWarning(
-                        code: CrawlWarning.outputIncompleteCode, subject: SinkNames.subject(of: table.name),
+                        CrawlWarning.outputIncompleteCode, subject: SinkNames.subject(of: table.name),
                         cause: "the table has missed earlier passes, and this one writes only changes",
                         remedy: "run one pass with --write-unchanged, or a module's write_unchanged"))
             }
@@ -131,7 +131,7 @@ struct HistoryOpening {
             guard row.lacksFiles else { continue }
             lostFiles.append(
                 CrawlWarning(
-                    code: CrawlWarning.outputIncompleteCode, subject: directory,
+                    CrawlWarning.outputIncompleteCode, subject: directory,
                     cause: "the files of earlier passes are gone, and pages that were not modified get none",
                     remedy: "run one pass with --write-unchanged"))
         }

@@ -48,9 +48,6 @@ package struct PageInventory: Sendable {
 extension CrawlWarning {
     /// `auto` has used the server's HTML, although the browser's had something else.
     package static func renderDiscarded(_ url: WebURL) -> CrawlWarning {
-        CrawlWarning(
-            code: "render_discarded", subject: String(url.host), example: url.href,
-            cause: "scripts removed content, so pages were read without them, and lack what they added",
-            remedy: "if content is missing, use --render always")
+        CrawlWarning("render_discarded", subject: String(url.host), example: url.href)
     }
 }

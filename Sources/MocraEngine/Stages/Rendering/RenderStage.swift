@@ -220,15 +220,11 @@ final class RenderStage: ResponseStage, VerdictStage {
 extension CrawlWarning {
     fileprivate static func renderFailed(_ url: WebURL, reason: String) -> CrawlWarning {
         CrawlWarning(
-            code: "render_failed", subject: String(url.host), example: url.href,
-            cause: "pages were read without their scripts, because rendering failed: \(reason)",
-            remedy: "use --render always to make these pages dead letters")
+            "render_failed", subject: String(url.host), example: url.href,
+            cause: "pages were read without their scripts, because rendering failed: \(reason)")
     }
 
     fileprivate static func renderSkipped(_ url: WebURL) -> CrawlWarning {
-        CrawlWarning(
-            code: "render_skipped", subject: String(url.host), example: url.href,
-            cause: "pages with scripts were not rendered, because that added nothing to similar pages",
-            remedy: "if content is missing, use --render always")
+        CrawlWarning("render_skipped", subject: String(url.host), example: url.href)
     }
 }

@@ -41,10 +41,7 @@ final class RouteStage: OutputStage, ResponseStage {
 
 extension CrawlWarning {
     fileprivate static func routesSkipped(_ url: WebURL) -> CrawlWarning {
-        CrawlWarning(
-            code: "render_hash_routes", subject: String(url.host), example: url.href,
-            cause: "routes after # were not crawled, because the run began under an older command version",
-            remedy: "upgrade all nodes, then start a new run")
+        CrawlWarning("render_hash_routes", subject: String(url.host), example: url.href)
     }
 }
 

@@ -134,8 +134,6 @@ struct TaskIntake: Sendable {
 
 extension CrawlWarning {
     fileprivate static func taskRefused(_ id: String, reason: String) -> CrawlWarning {
-        CrawlWarning(
-            code: "tasks_refused", example: "task \(id.prefix(100)): \(reason)", cause: "tasks were refused",
-            remedy: "correct them, and send them again")
+        CrawlWarning("tasks_refused", example: "task \(id.prefix(100)): \(reason)")
     }
 }

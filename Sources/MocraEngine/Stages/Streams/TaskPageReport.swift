@@ -105,9 +105,8 @@ extension TaskPage {
 extension CrawlWarning {
     fileprivate static func taskPageLimit(_ id: String, pagesMax: Int) -> CrawlWarning {
         CrawlWarning(
-            code: TaskPage.limitCode, severity: .limit, example: "task \(id)",
-            cause: "pages had links beyond their task's limit of \(pagesMax) pages",
-            remedy: "raise the module's stream.max_pages")
+            TaskPage.limitCode, example: "task \(id)",
+            cause: "pages had links beyond their task's limit of \(pagesMax) pages")
     }
 }
 

@@ -149,10 +149,6 @@ extension CrawlWarning {
 
     /// Its subject is the node that was lost.
     static func archiveIncomplete(_ page: OutputPage, reason: String) -> CrawlWarning {
-        CrawlWarning(
-            code: archiveIncompleteCode, subject: page.node, example: "\(page.url): \(reason)",
-            cause: "the node has not uploaded the WARC records or tar samples of these pages, and they could"
-                + " not be fetched again",
-            remedy: "start the node with its data directory, or see the other nodes' logs for the URLs")
+        CrawlWarning(archiveIncompleteCode, subject: page.node, example: "\(page.url): \(reason)")
     }
 }

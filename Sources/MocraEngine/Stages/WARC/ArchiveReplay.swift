@@ -415,19 +415,12 @@ public struct ArchiveReplay: Sendable {
 
 extension CrawlWarning {
     fileprivate static func revisitUnresolved(_ url: String?) -> CrawlWarning {
-        CrawlWarning(
-            code: "revisit_unresolved", example: HumanText.printable(url ?? ""),
-            cause:
-                "revisit records were skipped, because their originals were large, or not among the latest"
-                + " responses",
-            remedy: "for their rows, replay without --stream and with the archives that have the originals")
+        CrawlWarning("revisit_unresolved", example: HumanText.printable(url ?? ""))
     }
 
     fileprivate static func replaySkipped(_ url: String?, module: String) -> CrawlWarning {
         CrawlWarning(
-            code: "replay_skipped", subject: HumanText.printable(module, charactersMax: 80),
-            example: HumanText.printable(url ?? ""),
-            cause: "pages that this other module archived were skipped",
-            remedy: "replay them with their own --module, or without the other archives")
+            "replay_skipped", subject: HumanText.printable(module, charactersMax: 80),
+            example: HumanText.printable(url ?? ""))
     }
 }

@@ -138,24 +138,16 @@ struct OrphanMachine: Sendable {
 
 extension CrawlWarning {
     static func tableUnread(_ error: TableReadError) -> CrawlWarning {
-        CrawlWarning(
-            code: "table_unread", subject: error.place, example: error.reason,
-            cause: "the upsert table could not be read, so rows that the history does not know stay in it",
-            remedy: "grant SELECT on the table, or raise the sink's timeout_ms; the next pass tries again")
+        CrawlWarning("table_unread", subject: error.place, example: error.reason)
     }
 
     static func rowsUnowned(_ count: Int, module: String, key: String) -> CrawlWarning {
-        CrawlWarning(
-            code: "rows_unowned", subject: module, count: count, example: key,
-            cause: "the upsert table has rows that another directory wrote for the same crawl, and that this"
-                + " one has not found on the site; they stay",
-            remedy: "if that directory is gone, crawl again with --adopt-rows (on a node: dispatch with"
-                + " meta.adopt_rows = \"true\")")
+        CrawlWarning("rows_unowned", subject: module, count: count, example: key)
     }
 
     static func orphanWithheld(host: String, example: String) -> CrawlWarning {
         CrawlWarning(
-            code: removalsWithheldCode, subject: host, example: example,
+            removalsWithheldCode, subject: host, example: example,
             cause:
                 "items that only a lost history knew are missing, but a seed or a page is empty, gone or"
                 + " redirected, so the site may be broken; none of them was removed",
@@ -163,9 +155,6 @@ extension CrawlWarning {
     }
 
     static func rowsUnverified(_ count: Int, host: String, key: String) -> CrawlWarning {
-        CrawlWarning(
-            code: "rows_unverified", subject: host, count: count, example: key,
-            cause: "the upsert table has rows from a lost history whose pages could not be read; they stay",
-            remedy: "fix the errors, or delete the rows if their items are gone (the example is a row's id)")
+        CrawlWarning("rows_unverified", subject: host, count: count, example: key)
     }
 }

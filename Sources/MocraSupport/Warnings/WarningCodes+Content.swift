@@ -1,0 +1,184 @@
+extension WarningCode {
+    /// Selectors, values, pagination and documents.
+    static let content: [WarningCode] = [
+        WarningCode(
+            "ambiguous_decimal", .note,
+            cause: "a value like 1.234 was read as a decimal",
+            remedy: "set locale to confirm or change that",
+            see: "guides/numbers-and-dates.md#conversion-warnings"),
+        WarningCode(
+            "ambiguous_value", .note,
+            cause: "a value has two readings, and was not converted",
+            remedy: "set locale or format",
+            see: "guides/numbers-and-dates.md#conversion-warnings"),
+        WarningCode(
+            "content_left_out", .note,
+            cause: "the main content leaves out code or much text",
+            remedy: "use --whole-page, or whole_page = true in a module",
+            see: "guides/content.md#finding-pages-that-lost-text"),
+        WarningCode(
+            "content_limit", .possibleLoss, severity: .limit,
+            cause: "content was cut off because the page expands far beyond its size",
+            remedy: "extract the part that you need with a selector"),
+        WarningCode(
+            "conversion_failed", .note,
+            cause: "the text is not a value of its field's type",
+            remedy: "select the value with match, or change the selector or type",
+            see: "guides/numbers-and-dates.md#conversion-warnings"),
+        WarningCode(
+            "document_broken", .possibleLoss,
+            cause: "a DOCX, ODT or EPUB file is damaged",
+            remedy: "download it and inspect it"),
+        WarningCode(
+            "document_failed", .possibleLoss,
+            cause: "pandoc could not start",
+            remedy: "try again"),
+        WarningCode(
+            "document_incomplete", .possibleLoss,
+            cause: "documents of the scrape API may lack content",
+            remedy: "see each document's warning",
+            see: "guides/scrape-api.md"),
+        WarningCode(
+            "document_limit", .possibleLoss, hidesPages: true,
+            cause: "pandoc reached a limit on time, memory or output",
+            remedy: "download the document and run pandoc on it",
+            see: "limits.md#crawling"),
+        WarningCode(
+            "document_truncated", .possibleLoss,
+            cause: "a DOCX, ODT or EPUB file was not downloaded in full",
+            remedy: "raise download_config.max_response_size, or crawl with --save, which takes any size",
+            see: "guides/content.md#documents"),
+        WarningCode(
+            "invalid_embedded_json", .possibleLoss, hidesPages: true,
+            cause: "a block was skipped: …",
+            remedy: "narrow the selector, or read the block with a regular expression",
+            see: "guides/extraction.md#json"),
+        WarningCode(
+            "no_content", .note,
+            cause: "pages have no main content",
+            remedy: "use --whole-page, or whole_page = true in a module",
+            see: "guides/content.md"),
+        WarningCode(
+            "outlinks_incomplete", .possibleLoss,
+            cause: "pages have too many or too deeply nested links, so their outlinks are incomplete",
+            remedy: "keep such pages whole with -o FILE.warc.gz",
+            see: "guides/crawl.md#links"),
+        WarningCode(
+            "pagination_failed", .possibleLoss, hidesPages: true,
+            cause: "pagination ended at a next page that could not be fetched, or has no items",
+            remedy: "inspect it with mocra fetch: the site may limit requests, or ask for a login or a"
+                + " CAPTCHA",
+            see: "guides/lists-and-forms.md#when-pagination-stops"),
+        WarningCode(
+            "pagination_gap", .possibleLoss, hidesPages: true,
+            cause: "pages have fewer items than `paginate.step`, so the rows between them may be missing",
+            remedy: "set `paginate.step` to the number of rows on a page",
+            see: "guides/lists-and-forms.md#when-pagination-stops"),
+        WarningCode(
+            "pagination_limit", .possibleLoss, severity: .limit,
+            cause: "pagination stopped at the default limit of … pages",
+            remedy: "set `paginate.max` in the module",
+            see: "guides/lists-and-forms.md#when-pagination-stops"),
+        WarningCode(
+            "pagination_no_url", .possibleLoss, hidesPages: true,
+            cause: "pagination ended because its selector matched but gave no URL: …",
+            remedy: "select the link or submit button itself, or use the page parameter that the script"
+                + " sends",
+            see: "guides/lists-and-forms.md#when-pagination-stops"),
+        WarningCode(
+            "pagination_overlap", .possibleLoss, hidesPages: true,
+            cause: "pages overlap, so items were written twice, and others may have moved out of reach",
+            remedy: "check `paginate.step`, or sort the list by a value that does not change",
+            see: "guides/lists-and-forms.md#when-pagination-stops"),
+        WarningCode(
+            "pagination_repeated", .note, hidesPages: true,
+            cause: "a page only repeated earlier items, which were not written again",
+            remedy: "if items are missing, check the selector or parameter in `paginate`, and"
+                + " `paginate.in` and `paginate.step`",
+            see: "guides/lists-and-forms.md#when-pagination-stops"),
+        WarningCode(
+            "pagination_stalled", .possibleLoss, hidesPages: true,
+            cause: "pagination stopped after … consecutive pages with nothing new",
+            remedy: "check the step's selectors; set `paginate.max` to continue past such pages",
+            see: "guides/lists-and-forms.md#when-pagination-stops"),
+        WarningCode(
+            "pandoc_missing", .possibleLoss,
+            cause: "pandoc is not on PATH",
+            remedy: "install pandoc 2.15 or later"),
+        WarningCode(
+            "partial_number", .note,
+            cause: "a pattern may have matched only part of a number, or omitted its sign or multiplier."
+                + " The match was used",
+            remedy: "remove the pattern, or include those parts in it",
+            see: "guides/numbers-and-dates.md#conversion-warnings"),
+        WarningCode(
+            "pdf_broken", .possibleLoss,
+            cause: "a PDF is damaged",
+            remedy: "download it and inspect it"),
+        WarningCode(
+            "pdf_encrypted", .possibleLoss,
+            cause: "a PDF needs a password",
+            remedy: "download it and open it with its password",
+            see: "guides/content.md#documents"),
+        WarningCode(
+            "pdf_failed", .possibleLoss,
+            cause: "pdftotext could not start",
+            remedy: "try again"),
+        WarningCode(
+            "pdf_limit", .possibleLoss, hidesPages: true,
+            cause: "pdftotext reached a limit on time, memory or output",
+            remedy: "download the PDF and run pdftotext on it",
+            see: "limits.md#crawling"),
+        WarningCode(
+            "pdf_pages_without_text", .possibleLoss,
+            cause: "a PDF has no text on … of its … pages",
+            remedy: "if they are scanned and not blank, download it and run OCR on it",
+            see: "guides/content.md#documents"),
+        WarningCode(
+            "pdf_scanned", .possibleLoss,
+            cause: "a PDF has no text, and mocra does no OCR",
+            remedy: "download it and run OCR on it",
+            see: "guides/content.md#documents"),
+        WarningCode(
+            "pdf_truncated", .possibleLoss,
+            cause: "a PDF was not downloaded in full",
+            remedy: "raise download_config.max_response_size, or crawl with --save, which takes any size"),
+        WarningCode(
+            "pdftotext_missing", .possibleLoss,
+            cause: "pdftotext is not on PATH",
+            remedy: "install poppler-utils"),
+        WarningCode(
+            "selector_failed", .possibleLoss, hidesPages: true,
+            cause: "a selector failed, so its field is empty: …",
+            remedy: "try it with mocra shell"),
+        WarningCode(
+            "selector_unmatched", .possibleLoss,
+            cause: "the selector found nothing on any page",
+            remedy: "try it with mocra shell",
+            see: "guides/first-module.md#the-spider"),
+        WarningCode(
+            "split_number", .note,
+            cause: "digits from adjacent elements were read as one number",
+            remedy: "select one element, or join them with XPath",
+            see: "guides/numbers-and-dates.md#conversion-warnings"),
+        WarningCode(
+            "unknown_namespace_prefix", .possibleLoss,
+            cause: "an XPath expression uses a prefix that the document does not declare",
+            remedy: "bind the prefix with `namespaces`, or use the document's own prefix",
+            see: "guides/extraction.md#xml"),
+        WarningCode(
+            "unsupported_document", .possibleLoss,
+            cause: "a document was not converted, because of its format",
+            remedy: "only PDF, DOCX, ODT and EPUB are converted; save other documents with --save",
+            see: "guides/content.md#documents"),
+        WarningCode(
+            "unsupported_type", .possibleLoss,
+            cause: "linked files that are neither text nor PDF have no document",
+            remedy: "download them with mocra crawl --save"),
+        WarningCode(
+            "xml_entity", .possibleLoss,
+            cause: "an XML entity was not expanded because it is external, recursive or too large",
+            remedy: "check the items for references such as &name;",
+            see: "guides/extraction.md#xml"),
+    ]
+}

@@ -1,0 +1,153 @@
+extension WarningCode {
+    /// Sinks, archives and saved files.
+    static let outputs: [WarningCode] = [
+        WarningCode(
+            "archive_incomplete", .possibleLoss,
+            cause: "the node has not uploaded the WARC records or tar samples of these pages, and they"
+                + " could not be fetched again",
+            remedy: "start the node with its data directory, or see the other nodes' logs for the URLs",
+            see: "guides/sharding.md#warc-parts-in-s3"),
+        WarningCode(
+            "archive_pending", .possibleLoss,
+            cause: "the node was lost before it had uploaded some WARC records or tar shards, and their"
+                + " pages have not been fetched again yet",
+            remedy: "let the run continue, or start the node with its data directory",
+            see: "guides/sharding.md#warc-parts-in-s3"),
+        WarningCode(
+            "column_mismatch", .note,
+            cause: "values do not have their column's type",
+            remedy: "read them from the column _other, or declare the field's type",
+            see: "guides/sinks.md#parquet"),
+        WarningCode(
+            "file_failed", .possibleLoss,
+            cause: "files were not saved, the first because …",
+            remedy: "see the error in their items",
+            see: "guides/files.md#in-declared-modules"),
+        WarningCode(
+            "file_is_page", .possibleLoss,
+            cause: "links to files redirected to HTML pages, which were saved instead",
+            remedy: "check whether the site asks for a login"),
+        WarningCode(
+            "file_mismatch", .possibleLoss,
+            cause: "responses had the type of a file, but were empty or HTML pages, and were not saved",
+            remedy: "inspect one with mocra fetch; the site may need a cookie or a Referer header",
+            see: "guides/files.md#saving-files"),
+        WarningCode(
+            "file_renamed", .note,
+            cause: "files got another name because theirs was taken",
+            remedy: "use the paths in the items",
+            see: "guides/files.md#names"),
+        WarningCode(
+            "files_refused", .possibleLoss,
+            cause: "no file of type … was saved, because … refused the links to them",
+            remedy: "crawl again with a further --include that matches the example, or an --exclude that"
+                + " does not"),
+        WarningCode(
+            "index_unsorted", .note,
+            cause: "an archive's index is too large to sort during a stop, and replay tools need it sorted",
+            remedy: "resume the crawl until it ends, or run `LC_ALL=C sort -o FILE FILE` on it",
+            see: "guides/warc.md#writing-an-archive"),
+        WarningCode(
+            "items_refused", .certainLoss, severity: .refused,
+            cause: "the sink refused items",
+            remedy: "fix the cause, then import them from …",
+            see: "guides/network-sinks.md#refused-items"),
+        WarningCode(
+            "items_repeated", .note,
+            cause: "a shard was interrupted before the output had confirmed its last items, so these may"
+                + " have been written twice",
+            remedy: "deduplicate on _mocra_id",
+            see: "guides/s3.md#parts-and-manifest"),
+        WarningCode(
+            "items_undelivered", .possibleLoss,
+            cause: "the run was cancelled before a sink had confirmed these items, so it may lack them",
+            remedy: "to lose no item, pause a run and let its sinks catch up before you cancel it",
+            see: "guides/sharding.md#output"),
+        WarningCode(
+            "media_skipped", .note,
+            cause: "--assets leaves out audio and video, which can be huge",
+            remedy: "to fetch them, add --save-type audio,video, which also works for WARC output",
+            see: "guides/files.md#saving-files"),
+        WarningCode(
+            "no_files_saved", .possibleLoss,
+            cause: "no response was a file that the options for saving accept",
+            remedy: "check that --include, --exclude and --allow-host let the crawl reach the files, and"
+                + " that --save-type and --save-match accept them"),
+        WarningCode(
+            "noindex_files", .note,
+            cause: "files were saved although they have the directive …",
+            remedy: "to leave such files out, crawl again with --purpose",
+            see: "guides/files.md#saving-files"),
+        WarningCode(
+            "output_directory_lost", .possibleLoss,
+            cause: "the earlier files are all gone, and are not written again",
+            remedy: "unless you have moved them on purpose, restore them or crawl again with …",
+            see: "guides/recrawls.md#outputs"),
+        WarningCode(
+            "output_incomplete", .possibleLoss,
+            cause: "an output was added or left out on a resume, a directory of files was removed during"
+                + " the crawl, or an upsert table or a Markdown directory missed passes",
+            remedy: "read the outputs together. For missed passes, run a pass with --write-unchanged",
+            see: "guides/sinks.md#resuming"),
+        WarningCode(
+            "output_kept", .possibleLoss,
+            cause: "no page succeeded, so nothing was written and the earlier output was kept",
+            remedy: "for the failures, resume with another -o",
+            see: "guides/sinks.md"),
+        WarningCode(
+            "output_lost", .certainLoss, severity: .refused,
+            cause: "its file was deleted, cut or replaced during the run, so earlier items are lost",
+            remedy: "submit the job again, and use rotation for files that are shipped during a run",
+            see: "guides/sharding.md#output"),
+        WarningCode(
+            "output_missing", .possibleLoss,
+            cause: "a node was lost during the run and is not back with its data directory, so its output"
+                + " may be missing",
+            remedy: "start the node with that directory, or have its pages fetched again",
+            see: "guides/sharding.md#files-on-the-node"),
+        WarningCode(
+            "output_moved", .possibleLoss,
+            cause: "its file was moved away during the run, so it lacks the earlier items",
+            remedy: "read it together with the earlier file; without that, submit the job again",
+            see: "guides/sharding.md#output"),
+        WarningCode(
+            "output_not_refetched", .possibleLoss,
+            cause: "the node's files have the output of these pages, whose requests cannot be repeated",
+            remedy: "start the node with its data directory, or see the other nodes' logs for the URLs",
+            see: "guides/sharding.md#files-on-the-node"),
+        WarningCode(
+            "output_restarted", .possibleLoss,
+            cause: "an output's file was moved away or emptied, so it starts again without the earlier"
+                + " items",
+            remedy: "read it together with the earlier file; without that, crawl again",
+            see: "guides/sinks.md#resuming"),
+        WarningCode(
+            "output_restored", .note,
+            cause: "the run was restored from a backup and continues under a new name, so it may repeat"
+                + " items that were written after the backup",
+            remedy: "read it together with the earlier output, and drop the repeated items",
+            see: "guides/backup.md#output-after-a-restore"),
+        WarningCode(
+            "replay_skipped", .possibleLoss,
+            cause: "pages that this other module archived were skipped",
+            remedy: "replay them with their own --module, or without the other archives",
+            see: "guides/warc.md#replaying-an-archive"),
+        WarningCode(
+            "revisit_unresolved", .possibleLoss,
+            cause: "revisit records were skipped, because their originals were large, or not among the"
+                + " latest responses",
+            remedy: "for their rows, replay without --stream and with the archives that have the originals",
+            see: "guides/warc.md#streaming-replay"),
+        WarningCode(
+            "similar_columns", .note,
+            cause: "column names differ only in case, which SQL engines ignore",
+            remedy: "rename one of the fields",
+            see: "guides/sinks.md#csv"),
+        WarningCode(
+            "tar_shard_lost", .possibleLoss,
+            cause: "its node had not uploaded it in time, so its files were queued again, and get second"
+                + " items",
+            remedy: "drop the items that name this shard",
+            see: "guides/files.md#tar-shards-on-a-node"),
+    ]
+}
