@@ -20,10 +20,16 @@ var swiftSettings: [SwiftSetting] = [
     .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)),
 ]
 
+// glibc checks the sizes of buffers only in optimized code. Some compilers define the macro themselves.
+let fortified = ["-U_FORTIFY_SOURCE", "-D_FORTIFY_SOURCE=2"]
 var cSettings: [CSetting] = [
     .define("_GNU_SOURCE"),
     .enableWarning("all"),
     .enableWarning("extra"),
+    // tidy: allow unsafe flags because SwiftPM accepts them, as above
+    .unsafeFlags(["-fstack-protector-strong"]),
+    // tidy: allow unsafe flags because SwiftPM accepts them, as above
+    .unsafeFlags(fortified, .when(configuration: .release)),
 ]
 
 // Only CI sets this: a newer compiler or library must not break a user's build with a new warning.
@@ -36,7 +42,7 @@ if Context.environment["MOCRA_WARNINGS_AS_ERRORS"] == "1" {
 var hotCSettings = cSettings
 if Context.environment["MOCRA_DEBUG_INFO"] == nil {
     // tidy: allow unsafe flags because SwiftPM accepts them, as above
-    hotCSettings.append(.unsafeFlags(["-O2"], .when(configuration: .debug)))
+    hotCSettings.append(.unsafeFlags(["-O2"] + fortified, .when(configuration: .debug)))
 }
 
 func systemLibrary(_ name: String, pkgConfig: String?, apt: String) -> Target {
