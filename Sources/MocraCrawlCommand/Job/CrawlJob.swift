@@ -108,6 +108,11 @@ extension String? {
         get { self?.split(separator: " ").map(String.init) ?? [] }
         set { self = CrawlPlan.joined(newValue) }
     }
+
+    var isOn: Bool {
+        get { self != nil }
+        set { self = newValue ? "true" : nil }
+    }
 }
 
 extension Bool? {

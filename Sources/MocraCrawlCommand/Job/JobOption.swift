@@ -137,11 +137,31 @@ extension JobOption {
 
     /// An option that only sets a key, and so needs no other code than its row and its declaration.
     init(
-        _ name: String, sets key: String, notWith conflicts: [String] = [],
+        _ name: String, sets key: String, needs need: Need? = nil, notWith conflicts: [String] = [],
         given: @escaping @Sendable (CrawlCommand) -> String?
     ) {
-        self.init(name, .text(\.plan[option: name]), key: key, notWith: conflicts)
+        self.init(name, .text(\.plan[option: name]), key: key, needs: need, notWith: conflicts)
         self.given = { given($0).map(Value.text) }
+    }
+
+    /// The same for a flag, which gives its key `value`.
+    init(
+        _ name: String, sets key: String, to value: String = "true", needs need: Need? = nil,
+        notWith conflicts: [String] = [], given: @escaping @Sendable (CrawlCommand) -> Bool
+    ) {
+        self.init(
+            name, .flag(\.plan[option: name].isOn), key: key, keyValue: value, needs: need, notWith: conflicts
+        )
+        self.given = { given($0) ? .on : nil }
+    }
+
+    /// The same for an option that can be repeated. Its key separates the values by spaces.
+    init(
+        _ name: String, _ resume: Resume = .replaces, sets key: String, needs need: Need? = nil,
+        notWith conflicts: [String] = [], given: @escaping @Sendable (CrawlCommand) -> [String]
+    ) {
+        self.init(name, .texts(\.plan[option: name].words), resume, key: key, needs: need, notWith: conflicts)
+        self.given = { .texts(given($0)) }
     }
 
     /// An option that is no part of a job. With a refusal, a command that has it cannot become one.
