@@ -115,6 +115,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         plan = plan.datingOutputs()
         if try plan.tracksChanges() { plan.hasHistory = true }
         if plan.starts.isEmpty, plan.module == nil { throw ExitError(ExitError.wrongUse, noSeeds) }
+        if !goesOn { plan.chooseLineOutputs(continuing: continued) }
         try check(plan)
         if !goesOn, state != nil, plan.hasHistory != true { try plan.chooseRowIDs() }
         let added = try state?.adoptAddedSeeds(into: &plan, isResumed: goesOn, isFresh: storage.fresh)
@@ -252,6 +253,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             plan = plan.merged(over: earlier)
             try spiderOptions.prepareResume(of: &plan, state: path)
             try plan.resumeSpiderFeeds(of: earlier)
+            plan.inheritLineOutputs(from: earlier)
             Self.warnAboutDroppedUploads(of: earlier, in: plan, state: path)
             let wider = plan.wider(than: earlier) {
                 try? $0.engineConfiguration(over: CrawlPlan.layers($0.settingsFile).finish(), state: nil)
@@ -275,6 +277,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             }
             state.keepsHistory = true
             plan.continuesArchives = true
+            if plan.rotates { plan.inheritLineOutputs(from: earlier) }
         }
         guard earlier.isFinished || state.keepsHistory else {
             throw ExitError(

@@ -105,8 +105,8 @@ extension CrawlCommand {
             help: ArgumentHelp(
                 "Write items to this file or service (default: - for standard output). Repeatable.",
                 discussion: """
-                    items.jsonl, items.csv       May end in .gz or .zst. A new crawl
-                                                 replaces it once a page has succeeded.
+                    items.jsonl, items.json,     May end in .gz or .zst. A new crawl
+                    items.csv, items.tsv         replaces it once a page has succeeded.
                     items.parquet                Typed columns
                     pages.warc.gz                An archive of the responses
                     files.tar                    Downloaded files, as WebDataset shards
@@ -160,9 +160,7 @@ extension CrawlCommand {
                 postgresql://user:password@host/database. For a broker or MySQL, a file with USER:PASSWORD.
                 """, valueName: "file"))
         var outputSecret: String?
-        @Flag(
-            help: "Write a JSON array instead of JSON Lines: to -o FILE.json, -o -, or per request to -o URL."
-        )
+        @Flag(help: "Write a JSON array instead of JSON Lines: to -o -, or per request to -o URL.")
         var outputArray = false
         @Flag(help: "With --changes, keep one current row per URL or key in Postgres, MySQL or SQLite.")
         var upsert = false

@@ -113,27 +113,6 @@ package struct CrawlOutputs {
 
     private static let tableTypes: Set<String> = ["postgres", "mysql", "mariadb", "sqlite"]
 
-    /// Extensions of formats that no sink writes.
-    private static let otherFormats: Set<String> = [
-        "xlsx", "xls", "ods", "tsv", "xml", "html", "htm", "yaml", "yml", "toml", "md", "pdf", "avro",
-        "arrow", "feather", "orc", "sqlite", "sqlite3", "db", "sql", "pickle", "pkl", "msgpack", "zip",
-        "bz2", "xz", "7z", "har", "wacz",
-    ]
-
-    /// The warning for a file whose name promises a format other than JSON Lines.
-    private func formatWarning(for path: String) -> String? {
-        let suffix = SinkDestination(path).fileExtension
-        if suffix == "json", plan.outputArray != true {
-            return "\(path) gets JSON Lines, one item per line; add --output-array for one JSON array"
-        }
-        if ["tar", "tgz"].contains(suffix) {
-            return "\(path) gets JSON Lines; tar shards are not compressed, so use .tar"
-        }
-        guard Self.otherFormats.contains(suffix) else { return nil }
-        return
-            "\(path) gets JSON Lines, because mocra does not write .\(suffix); use .jsonl, .csv or .warc.gz"
-    }
-
     /// Whether any output is a WARC file, which takes responses instead of items.
     package var hasArchive: Bool { outputs.contains { $0.sink.format == "warc" } }
 
@@ -216,6 +195,7 @@ package struct CrawlOutputs {
         var destination = SinkDestination(output)
         (destination.rotateBytes, destination.sendsArray) = (rotateBytes, plan.outputArray == true)
         (destination.secretFile, destination.caFile) = (plan.outputSecret, plan.caFile)
+        destination.keepsLines = plan.keepsLines(output)
         destination.rotateMs = try plan.rotateTime.map(rotateMs)
         let registry = ComponentRegistry.commandLine
         if plan.shardOutputs.contains(output), !registry.isRemote(output) { return .tar(destination) }
@@ -275,9 +255,7 @@ package struct CrawlOutputs {
                     "mocra: warning: \(path) keeps its braces; the only placeholder is {time}, with --every"
                         + " or --changes")
             }
-            if configured.type == "jsonl", let warning = formatWarning(for: path) {
-                Terminal.printError("mocra: warning: \(warning)")
-            }
+            if let note = configured.linesNote { Terminal.printError("mocra: note: \(note)") }
             // Applies `csv.escape_formulas` here, because `mocra replay` has no engine to do so.
             if let table = sink as? CSVSink, plan.set == nil, let settings = try? plan.settings() {
                 table.escapesFormulas = settings.csv.escapeFormulas

@@ -53,6 +53,8 @@ package struct CrawlPlan: Codable, Equatable {
     var continuesArchives: Bool?
     var outputSecret: String?
     var outputArray: Bool?
+    /// See `SinkDestination.keepsLines`. In the stored plan of an earlier version, nil stands for all outputs.
+    var lineOutputs: [String]?
     /// Nil without a response cache.
     var cache: CachePlan?
     /// Nil uses the proxy from the environment.
@@ -115,6 +117,7 @@ package struct CrawlPlan: Codable, Equatable {
         }
         output = output.map(local)
         moreOutputs = moreOutputs?.map(local)
+        lineOutputs = lineOutputs?.map(local)
         outputSecret = outputSecret.map(local)
         module = module.map(local)
         config = config.map(local)

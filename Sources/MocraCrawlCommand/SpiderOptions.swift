@@ -240,7 +240,9 @@ extension CrawlPlan {
                     + " to write both, start the crawl with --spider-feeds")
         }
         namedOutputs += feeds.map(\.path)
-        if feeds.contains(where: \.isArray) { outputArray = true }
+        lineOutputs = lineOutputs.orEmpty + feeds.filter { !$0.isArray }.map(\.path)
+        // A file that is named `.json` needs no flag.
+        if feeds.contains(where: { $0.isArray && $0.path == "-" }) { outputArray = true }
     }
 
     /// Keeps the feeds of a crawl whose resume names outputs with `-o`.

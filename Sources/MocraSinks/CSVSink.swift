@@ -1,6 +1,7 @@
 internal import Synchronization
 
 /// Writes each item as one row of a CSV file (RFC 4180), with the names of the fields as its first row.
+/// A file that is named `.tsv` has tabs instead of commas.
 ///
 /// Shape: queued and written like `JSONLinesSink`. Strings are written as text, and other values as JSON.
 /// Null and missing fields are empty, and an empty string is `""`. Fields without a column go into a last
@@ -16,8 +17,13 @@ public final class CSVSink: Sink {
     /// Whether text that a spreadsheet would run as a formula gets a leading apostrophe. True by default; set
     /// it before the first write. A resumed run restores the value that it started with.
     public var escapesFormulas: Bool {
-        get { writer.file.escapesFormulas }
-        set { writer.file.escapesFormulas = newValue }
+        get { escaping != .none }
+        set { escaping = newValue ? .formulas : .none }
+    }
+
+    package var escaping: FormulaEscaping {
+        get { writer.file.escaping }
+        set { writer.file.escaping = newValue }
     }
 
     /// Opens the output, like `JSONLinesSink`. Appending to a file keeps its columns.

@@ -15,7 +15,7 @@ public enum CSVColumns: Sendable, Equatable {
     }
 }
 
-/// Converts items to CSV rows (RFC 4180).
+/// Converts items to CSV rows (RFC 4180), or to rows with tabs, which are quoted alike.
 ///
 /// Shape: strings are written as text, and other values as JSON. Null and missing fields are empty, and an
 /// empty string is `""`.
@@ -24,6 +24,16 @@ package struct CSVTable: Sendable {
     static let restName = "_other"
     /// The number of items to collect before inferring the columns.
     static let firstItemsMax = 100
+
+    package enum Separator: UInt8, Sendable {
+        case comma = 0x2C
+        case tab = 0x09
+
+        init(path: String) {
+            let name = path.lowercased().dropLast(OutputCompression(path: path).suffix.count)
+            self = name.hasSuffix(".tsv") ? .tab : .comma
+        }
+    }
 
     /// An item or header that does not fit the table.
     package struct Fault: Error, Equatable {
@@ -34,14 +44,16 @@ package struct CSVTable: Sendable {
     package private(set) var names: [String]?
     /// Whether there is an `_other` column.
     let takesRest: Bool
-    package var escapesFormulas = true
+    package var escaping = FormulaEscaping.formulas
+    private var separator: Separator
     /// The column names as JSON strings, for matching against items.
     private var keys: [[UInt8]] = []
     /// Items held until the columns are known.
     private var held: [UInt8] = []
     private var heldCount = 0
 
-    package init(_ columns: CSVColumns) {
+    package init(_ columns: CSVColumns, separator: Separator = .comma) {
+        self.separator = separator
         switch columns {
         case .only(let names):
             takesRest = false
@@ -69,19 +81,31 @@ package struct CSVTable: Sendable {
         guard let names else { return nil }
         var row: [UInt8] = []
         for (index, name) in (names + (takesRest ? [Self.restName] : [])).enumerated() {
-            if index > 0 { row.append(UInt8(ascii: ",")) }
-            Self.append(escaped(Array(name.utf8)), to: &row)
+            if index > 0 { row.append(separator.rawValue) }
+            append(escaped(Array(name.utf8)), to: &row)
         }
-        return row + Self.lineEnd
+        return row + lineEnd
     }
 
-    /// Adopts an existing file's header row.
+    /// Adopts the header row at the start of an existing file.
     ///
-    /// Errors: `Fault` if it differs from fixed columns, or lacks a required `_other` column.
+    /// Errors: `Fault` if it is incomplete, differs from fixed columns, or lacks a required `_other` column.
+    mutating func adopt(firstRowOf text: some Collection<UInt8>) throws(Fault) {
+        guard let header = Self.fields(ofFirstRow: text, separator: separator) else {
+            throw Fault(reason: "its header row cannot be read")
+        }
+        do throws(Fault) {
+            try adopt(header)
+        } catch {
+            // A file that was begun with commas keeps them, whatever its name is.
+            guard let header = Self.fields(ofFirstRow: text), (try? adopt(header)) != nil else { throw error }
+            separator = .comma
+        }
+    }
+
     mutating func adopt(_ header: [String]) throws(Fault) {
         let header = header.map { name in
-            let isEscaped =
-                escapesFormulas && name.first == "'" && Self.isFormula(Array(name.utf8.dropFirst()))
+            let isEscaped = name.first == "'" && escaping.applies(to: Array(name.utf8.dropFirst()))
             return isEscaped ? String(name.dropFirst()) : name
         }
         let found = header.joined(separator: ",")
@@ -96,7 +120,7 @@ package struct CSVTable: Sendable {
     }
 
     /// Parses the first CSV row. Returns nil if it is incomplete.
-    static func fields(ofFirstRow text: some Collection<UInt8>) -> [String]? {
+    static func fields(ofFirstRow text: some Collection<UInt8>, separator: Separator = .comma) -> [String]? {
         var fields: [String] = []
         var field: [UInt8] = []
         var isQuoted = false
@@ -109,7 +133,7 @@ package struct CSVTable: Sendable {
                 field.append(byte)
                 next = bytes.next()
             case UInt8(ascii: "\""): isQuoted.toggle()
-            case UInt8(ascii: ",") where !isQuoted:
+            case separator.rawValue where !isQuoted:
                 fields.append(String(decoding: field, as: UTF8.self))
                 field = []
             case UInt8(ascii: "\n") where !isQuoted:
@@ -197,17 +221,17 @@ package struct CSVTable: Sendable {
         }
         let start = rows.count
         for (index, cell) in cells.enumerated() {
-            if index > 0 { rows.append(UInt8(ascii: ",")) }
+            if index > 0 { rows.append(separator.rawValue) }
             guard let cell else { continue }
             try append(cell, of: members, to: &rows)
         }
         if takesRest {
-            if !cells.isEmpty { rows.append(UInt8(ascii: ",")) }
-            if !rest.isEmpty { Self.append(rest + [UInt8(ascii: "}")], to: &rows) }
+            if !cells.isEmpty { rows.append(separator.rawValue) }
+            if !rest.isEmpty { append(rest + [UInt8(ascii: "}")], to: &rows) }
         }
         // A row with one empty field would be a blank line, which many readers skip.
         if rows.count == start { rows += Array("\"\"".utf8) }
-        rows += Self.lineEnd
+        rows += lineEnd
     }
 
     private func column(of name: Span<UInt8>, _ expected: Int) -> Int? {
@@ -239,39 +263,22 @@ package struct CSVTable: Sendable {
             Self.copy(members.line.extracting(value), to: &text)
             if text == Array("null".utf8) { return }
         }
-        Self.append(text, to: &rows)
-    }
-
-    // MARK: Formulas
-
-    private func escaped(_ text: [UInt8]) -> [UInt8] {
-        escapesFormulas && Self.isFormula(text) ? [UInt8(ascii: "'")] + text : text
-    }
-
-    /// Whether a spreadsheet may evaluate the text (CSV injection). Some trim leading white space first.
-    private static func isFormula(_ text: [UInt8]) -> Bool {
-        if text.first == 0x09 || text.first == 0x0D { return true }
-        let rest = text.drop { $0 <= 0x20 }
-        switch rest.first ?? 0 {
-        case UInt8(ascii: "="), UInt8(ascii: "@"): return true
-        case UInt8(ascii: "+"), UInt8(ascii: "-"):
-            let isNumber =
-                rest.dropFirst().allSatisfy { ASCII.isDigit($0) || ".,".utf8.contains($0) }
-                || rest.last.map(ASCII.isDigit) == true
-                    && Double(String(decoding: rest, as: UTF8.self)) != nil
-            return !isNumber
-        default: return false
-        }
+        append(text, to: &rows)
     }
 
     // MARK: Helpers
 
-    private static let lineEnd: [UInt8] = [0x0D, 0x0A]
+    private func escaped(_ text: [UInt8]) -> [UInt8] {
+        escaping.applies(to: text) ? [UInt8(ascii: "'")] + text : text
+    }
+
+    /// Tools such as `cut` would take a carriage return for a part of the last field.
+    private var lineEnd: [UInt8] { separator == .tab ? [0x0A] : [0x0D, 0x0A] }
 
     /// Appends a field, quoting it if a reader could misparse it.
-    private static func append(_ field: [UInt8], to row: inout [UInt8]) {
+    private func append(_ field: [UInt8], to row: inout [UInt8]) {
         let isPlain = field.allSatisfy { byte in
-            byte != UInt8(ascii: ",") && byte != UInt8(ascii: "\"") && byte >= 0x20
+            byte != separator.rawValue && byte != UInt8(ascii: "\"") && byte >= 0x20
         }
         guard !isPlain || field.first == 0x20 || field.last == 0x20 else {
             row += field

@@ -57,14 +57,16 @@ final class ItemFile: Sendable {
     /// Errors: `SinkError.cannotOpen`.
     init(path: String, appending: Bool, _ options: Options = Options()) throws(SinkError) {
         self.options = options
-        let format = options.columns != nil ? "csv" : options.isArray ? "json" : "jsonl"
+        let separator = CSVTable.Separator(path: path)
+        let table = options.columns.map { CSVTable($0, separator: separator) }
+        let format = table == nil ? (options.isArray ? "json" : "jsonl") : (separator == .tab ? "tsv" : "csv")
         let files = OutputFiles(
             path: path, format: format, rotateBytes: options.rotateBytes, appending: appending)
         self.files = files
         try files.requireNoOtherWriter()
         let file = files.canOpenLater ? nil : try Self.open(files.path(1), appending: appending, options)
         let frames = FramePackers.forItems(options.compression).map { FrameQueue($0, path: path) }
-        state = Mutex(State(file: file, frames: frames, table: options.columns.map(CSVTable.init)))
+        state = Mutex(State(file: file, frames: frames, table: table))
     }
 
     var path: String { files.path }
@@ -89,9 +91,9 @@ final class ItemFile: Sendable {
         return (gathers ? min(256 << 10, most) : 0)...most
     }
 
-    var escapesFormulas: Bool {
-        get { state.withLock { $0.table?.escapesFormulas ?? false } }
-        set { state.withLock { $0.table?.escapesFormulas = newValue } }
+    var escaping: FormulaEscaping {
+        get { state.withLock { $0.table?.escaping ?? .none } }
+        set { state.withLock { $0.table?.escaping = newValue } }
     }
 
     // MARK: Writing
@@ -171,19 +173,30 @@ final class ItemFile: Sendable {
     func check(_ claim: OutputClaim) throws(SinkError) {
         let end = claim.end
         try ExistingFile(files.path(end.number)).require(end)
+        if end.length > 0, options.columns == nil { try requireOwnLayout(files.path(end.number)) }
         guard !claim.mayBeAhead else { return }
         for number in [end.number] + (files.numbered?.numbers().filter { $0 > end.number } ?? []) {
             let file = try ExistingFile(files.path(number))
             let start = number == end.number ? end.length : 0
             guard file.size > start else { continue }
             var table = state.withLock { $0.table }
-            if start > 0, table != nil { try adopt(header(of: file.path), &table) }
+            if start > 0, table != nil { try adopt(head(of: file.path), &table) }
             let tail = UncommittedTail(options: options, table: table, pending: claim.pending())
             guard try tail.isOwn(file, from: start) else {
                 // Without a digest, even the file's start may be another crawl's.
                 throw .foreign(file.path, after: end.digest == 0 ? 0 : start)
             }
         }
+    }
+
+    /// A file that was renamed may have a name for the other layout of JSON.
+    private func requireOwnLayout(_ path: String) throws(SinkError) {
+        guard head(of: path).starts(with: (options.isArray ? "{" : "[\n").utf8) else { return }
+        let (layout, suffix) = options.isArray ? ("JSON Lines", ".jsonl") : ("a JSON array", ".json")
+        throw .refused(
+            place: path.debugDescription,
+            reason:
+                "the crawl began it as \(layout): rename it to end in \(suffix), and resume with that name")
     }
 
     /// Discards everything after a position from `commit`. Call it before the first write.
@@ -212,7 +225,7 @@ final class ItemFile: Sendable {
                 files.noteContent()
                 try beginTable(&state)
             } else if end.number > 1, !end.columns.isEmpty {
-                try adopt(CSVTable.fields(ofFirstRow: end.columns), &state.table)
+                try adopt(end.columns, &state.table)
             }
         }
     }
@@ -298,6 +311,7 @@ final class ItemFile: Sendable {
     /// JSON Lines as elements of an array, one per line.
     static func elements(_ lines: [UInt8], opening: Bool) -> [UInt8] {
         var bytes: [UInt8] = []
+        bytes.reserveCapacity(lines.count + 16)
         for line in lines.split(separator: UInt8(ascii: "\n")) {
             bytes += (opening && bytes.isEmpty ? "[\n" : ",\n").utf8
             bytes += line
@@ -351,37 +365,34 @@ final class ItemFile: Sendable {
             // The header gets its own frame, so that it can be read by itself.
             if options.compression != .none { try pack(&state) }
         } else {
-            try adopt(header(of: files.path(state.number)), &state.table)
+            try adopt(head(of: files.path(state.number)), &state.table)
         }
         state.hasHeader = true
         let warning = CrawlWarning.similarColumns(state.table?.names ?? [], in: path)
         headerWarning.withLock { $0 = warning }
     }
 
-    private func adopt(_ header: [String]?, _ table: inout CSVTable?) throws(SinkError) {
-        guard let header else { throw .unfit(path: path, reason: "its header row cannot be read") }
+    private func adopt(_ head: [UInt8], _ table: inout CSVTable?) throws(SinkError) {
         do throws(CSVTable.Fault) {
-            try table?.adopt(header)
+            try table?.adopt(firstRowOf: head)
         } catch {
             throw .unfit(path: path, reason: error.reason)
         }
     }
 
-    private func header(of path: String) -> [String]? {
+    /// The uncompressed start of a file.
+    private func head(of path: String) -> [UInt8] {
         let head = JSONLinesFile.head(of: path, bytesMax: Self.frameBytes)
         switch options.compression {
-        case .none: return CSVTable.fields(ofFirstRow: head)
-        case .zstd:
-            return Zstandard.firstFrame(of: head.span, byteCountMax: Self.frameBytes).flatMap {
-                CSVTable.fields(ofFirstRow: $0)
-            }
+        case .none: return head
+        case .zstd: return Zstandard.firstFrame(of: head.span, byteCountMax: Self.frameBytes) ?? []
         case .gzip:
             var text: [UInt8] = []
             // Ignore errors: the data after the header may be truncated, or written by another program.
             if var inflater = try? GzipInflater(decodedBytesMax: Self.frameBytes, ratioMax: 2_000) {
                 try? inflater.feed(head.span, into: &text)
             }
-            return CSVTable.fields(ofFirstRow: text)
+            return text
         }
     }
 }

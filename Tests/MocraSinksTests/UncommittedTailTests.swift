@@ -10,11 +10,11 @@ struct UncommittedTailTests {
 
     @Test(
         "a resume accepts data after an output file's last commit only if the run itself wrote it",
-        arguments: ["a.jsonl", "a.json", "a.csv", "a.jsonl.gz", "a.csv.zst"], [0, 2])
+        arguments: ["a.jsonl", "a.json", "a.csv", "a.tsv", "a.jsonl.gz", "a.csv.zst"], [0, 2])
     func everyCut(name: String, committed: Int) throws {
         let directory = try TemporaryDirectory()
         let path = directory.file(name)
-        var options = OutputForm(name: name, columns: name.contains("csv") ? .ofFirstItems : nil).options
+        var options = OutputForm(name: name, columns: name.contains("sv") ? .ofFirstItems : nil).options
         options.isArray = name == "a.json"
         let file = try ItemFile(path: path, appending: false, options)
         try file.write(Array(Self.lines[..<committed].joined()))

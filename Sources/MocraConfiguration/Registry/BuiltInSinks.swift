@@ -9,15 +9,15 @@ extension SinkType {
     static let jsonLines: SinkType = file(.jsonl)
 
     private static func file(_ kind: SinkDeclaration.Kind) -> SinkType {
-        SinkType(kind.rawValue, suffixes: ["." + kind.rawValue], read: readDeclaration) {
+        let suffixes = ["." + kind.rawValue] + (kind == .csv ? [".tsv"] : [])
+        return SinkType(kind.rawValue, suffixes: suffixes, read: readDeclaration) {
             destination throws(RegistryError) in
             guard kind != .warc || OutputCompression(path: destination.text) != .zstd else {
                 throw RegistryError("WARC files support only gzip: use .warc.gz")
             }
             return FileSinkFactory(
                 kind: kind, path: destination.text, isTemplate: false, rotateBytes: destination.rotateBytes,
-                rotateMs: destination.rotateMs,
-                isArray: destination.sendsArray && destination.namesJSONFile)
+                rotateMs: destination.rotateMs, isArray: destination.writesArray)
         }
     }
 

@@ -38,15 +38,18 @@ public struct ComponentRegistry: Sendable {
 
     /// Opens a sink for an embedded engine, from a destination such as `items.csv` or `postgres:items`.
     ///
-    /// The URL scheme selects the type, or else the file extension. Any other path is JSON Lines.
+    /// The URL scheme selects the type, or else the file extension. A known format that no type writes, such
+    /// as `.xlsx`, is refused. Any other path is JSON Lines, even `.json`, since a later call may append to it.
     ///
     /// - Parameter appending: Keeps what the destination holds, for a run that resumes.
     ///
     /// Errors: `SinkError`, also for an unknown URL scheme.
     public func openSink(_ destination: String, appending: Bool = false) throws(SinkError) -> any Sink {
+        var destination = SinkDestination(destination)
+        destination.keepsLines = appending ? destination.appendsLines : destination.namesJSONFile
         let sink: ConfiguredSink
         do throws(RegistryError) {
-            sink = try self.sink(for: SinkDestination(destination))
+            sink = try self.sink(for: destination)
         } catch {
             throw .refused(place: "the destination", reason: error.description)
         }
@@ -64,8 +67,12 @@ public struct ComponentRegistry: Sendable {
                     + accepted.joined(separator: ", "))
         }
         let name = text.lowercased().dropLast(OutputCompression(path: text).suffix.count)
-        let type = sinkTypes.first { $0.suffixes.contains(where: name.hasSuffix) } ?? .jsonLines
-        return try type.sink(for: destination)
+        let isLines = destination.keepsLines && destination.fileExtension == "tsv"
+        if !isLines, let type = sinkTypes.first(where: { $0.suffixes.contains(where: name.hasSuffix) }) {
+            return try type.sink(for: destination)
+        }
+        try destination.requireWritableFormat()
+        return try SinkType.jsonLines.sink(for: destination)
     }
 
     /// Whether a destination names a server instead of a file.

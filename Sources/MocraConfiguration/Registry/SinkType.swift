@@ -100,18 +100,8 @@ package struct SinkDestination: Sendable {
     package var caFile: String?
     /// Whether a webhook gets a JSON array instead of JSON Lines.
     package var sendsArray: Bool = false
+    /// Whether a file gets JSON Lines even though it is named `.json`, `.tsv` or after a foreign format.
+    package var keepsLines: Bool = false
 
     package init(_ text: String) { self.text = text }
-}
-
-extension SinkDestination {
-    /// The file's extension in lower case, without that of its compression.
-    package var fileExtension: String {
-        let name = text.lowercased().dropLast(OutputCompression(path: text).suffix.count)
-        let parts = (name.split(separator: "/").last ?? "").split(separator: ".")
-        return parts.count > 1 ? String(parts[parts.count - 1]) : ""
-    }
-
-    /// Whether `sendsArray` applies to it as a file.
-    package var namesJSONFile: Bool { text == "-" || fileExtension == "json" }
 }

@@ -189,6 +189,7 @@ extension CrawlCommand {
         guard storage.resume == nil || jobOptions.attach == nil else {
             throw ExitError(ExitError.wrongUse, "--resume starts a new run on the node: omit it, or --attach")
         }
+        job.plan.printNotesAboutUploads()
         let move = try storage.resume.map {
             try CrawlMove($0, to: api, job, movesAgain: jobOptions.ignoreMove, isQuiet: reporting.quiet)
         }

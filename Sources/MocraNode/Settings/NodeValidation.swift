@@ -129,7 +129,7 @@ package enum NodeValidation {
     static func checkFiles(of name: String, _ setup: NodeSetup) throws(NodeError) -> [String] {
         let configuration = setup.configuration
         var warnings = configuration.warnings + setup.usedSinks.flatMap(\.sink.common.warnings)
-        warnings += routesWithoutItems(setup)
+        warnings += routesWithoutItems(setup) + setup.usedSinks.compactMap(\.sink.linesNote)
         try NodeLog.check(configuration.logger)
         if let warning = try APIKeys(configuration.api).warning { warnings.append(warning) }
         warnings += try APICertificate(configuration.api)?.expiryWarnings ?? []

@@ -141,7 +141,7 @@ package final class OutputFiles: Sendable {
     package func requireOpenEnd() throws(SinkError) {
         let file = try ExistingFile(path(firstNumber()))
         guard file.size > 0 else { return }
-        let hasLines = ["jsonl", "csv"].contains(format) && OutputCompression(path: path) == .none
+        let hasLines = ["jsonl", "csv", "tsv"].contains(format) && OutputCompression(path: path) == .none
         let isTorn = try file.lastBytes(before: file.size).last != UInt8(ascii: "\n") && hasLines
         guard format == "json" || isTorn else { return }
         let cause = isTorn ? "its last line has no line break" : "a JSON array cannot follow its content"

@@ -30,8 +30,8 @@ struct UncommittedTail {
             if rest.starts(with: bytes) || bytes.starts(with: rest) { rest = rest.dropFirst(bytes.count) }
         }
         if startsFile, table != nil {
-            if let names = CSVTable.fields(ofFirstRow: rest) {
-                guard (try? table?.adopt(names)) != nil else { return false }
+            if CSVTable.fields(ofFirstRow: rest) != nil {
+                guard (try? table?.adopt(firstRowOf: rest)) != nil else { return false }
             } else {
                 _ = try? table?.rows(Array(pending.joined()))
                 _ = try? table?.decide()

@@ -101,7 +101,7 @@ def test_unstable_inode_numbers_neither_cause_an_error_nor_hide_one(lab):
 @pytest.mark.parametrize(("form", "rotates"), cases(OUTPUTS, [("csv.gz", False), ("warc", True)]))
 def test_an_option_starts_a_file_again_that_was_moved_away(lab, form, rotates):
     (out := lab.directory / "out").mkdir()
-    flags = [f"-o=out/a.{form}", *["--rotate=1MB"] * rotates, *["--output-array"] * (form == "json")]
+    flags = [f"-o=out/a.{form}", *["--rotate=1MB"] * rotates]
     site = begin(lab, *flags)
     if rotates:
         # Only a crash leaves a part open.

@@ -100,12 +100,7 @@ class History:
         self.folder, self.storage = self.root / "first", self.root / "storage"
         self.out.mkdir(parents=True)
         self.storage.mkdir()
-        self.output = [
-            "-o",
-            f"out/a.{form}",
-            *["--rotate=2kB"] * rotates,
-            *["--output-array"] * (form == "json"),
-        ]
+        self.output = ["-o", f"out/a.{form}", *["--rotate=2kB"] * rotates]
         self.originals, self.is_clean = {}, True
 
     @property

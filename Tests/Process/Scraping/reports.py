@@ -60,13 +60,8 @@ class Reports(Case):
         cut = self.mocra("fetch", site.url, "--allow-private", "--show", "body", "--show", "timing")
         self.assertEqual((cut.code, "truncated" in cut.log), (1, True), cut.log)
 
-    def test_output_name_of_another_format(self):
-        site = self.site(lambda request: data({}))
-        for name, warns in [("a.json", True), ("a.XLSX", True), ("a.json.gz", True), ("a.jsonl", False)]:
-            self.assertEqual("gets JSON Lines" in self.crawl(site.url, "-o", name).log, warns, name)
-
     def test_json_array_across_a_resume(self):
-        outputs = ["-o", "a.json", "-o", "b.json.gz", "-o", "c.jsonl", "--output-array"]
+        outputs = ["-o", "a.json", "-o", "b.json.gz", "-o", "c.jsonl"]
         self.crawl(self.site(chain).url, *outputs, "--max-pages", "2", state="state")
         self.assertEqual(len(json.loads((self.folder / "a.json").read_text())), 2)
         self.mocra("crawl", "--resume", "state", "--max-pages", "9")

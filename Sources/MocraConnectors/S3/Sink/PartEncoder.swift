@@ -64,7 +64,7 @@ struct PartEncoder: Sendable {
         }
         var table = CSVTable(
             columns == .ofFirstItems ? format.csvColumns.map { .atLeast($0) } ?? columns : columns)
-        table.escapesFormulas = format.escapesFormulas
+        table.escaping = format.escapesFormulas ? .formulas : .none
         var hasHeader = false
         let items = try forEachBlock(of: source) { lines throws(SinkError) in
             let rows: [UInt8]

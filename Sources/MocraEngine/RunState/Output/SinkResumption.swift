@@ -3,7 +3,7 @@
 /// Stores CSV escaping with the run, so that a resumed file never mixes escaped and unescaped rows.
 ///
 /// ```
-/// meta row "csv_escaping": one byte per CSV sink, 1 if it escapes formulas
+/// meta row "csv_escaping": one byte per CSV sink, its `FormulaEscaping`
 /// ```
 enum SinkResumption {
     static let key = Array("csv_escaping".utf8)
@@ -17,12 +17,12 @@ enum SinkResumption {
         if stored == nil, try hasCSVOutput(store) { stored = [0] }
         if let stored {
             for (index, table) in tables.enumerated() {
-                table.escapesFormulas = stored.prefix(index + 1).last == 1
+                table.escaping = stored.prefix(index + 1).last.flatMap(FormulaEscaping.init) ?? .none
             }
             return
         }
         var batch = StoreBatch()
-        batch.put(.meta, key, tables.map { $0.escapesFormulas ? UInt8(1) : 0 })
+        batch.put(.meta, key, tables.map(\.escaping.rawValue))
         try store.write(batch, durably: true)
     }
 
