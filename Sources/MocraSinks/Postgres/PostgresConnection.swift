@@ -7,6 +7,8 @@ struct PostgresFailure: Error, Equatable {
     var state = ""
     var message: String
     var isTimeout = false
+    /// The DSN or the server's settings have to change before a connection can succeed.
+    var isOfSettings = false
 
     /// Whether another session created the same table, or its row type, at the same time.
     var isConcurrentCreation: Bool { ["23505", "42P07", "42710"].contains(state) }
@@ -20,7 +22,38 @@ struct PostgresFailure: Error, Equatable {
     /// Whether a retry may succeed: the connection failed, the server is busy, restarting or out of
     /// resources, or another transaction conflicted (Postgres manual, appendix A).
     var isTransient: Bool {
-        state.isEmpty || ["08", "25", "40", "53", "55", "57", "58"].contains(state.prefix(2))
+        !isOfSettings
+            && (state.isEmpty || ["08", "25", "40", "53", "55", "57", "58"].contains(state.prefix(2)))
+    }
+
+    /// Failed authentication, an unknown database, and no CONNECT grant.
+    private static let refusalStates = ["28P01", "28000", "3D000", "42501"]
+    /// Only their text identifies these: libpq's own errors have no SQLSTATE, and PgBouncer gives the same
+    /// one, 08P01, to all of its errors.
+    private static let refusalTexts = [
+        "certificate", "unknown ca", "private key", "does not support SSL", "SSL required", "channel binding",
+        "authentication failed", "auth failed", "login rejected", "no such user", "no such database",
+        "\" does not exist", " value: \"", "invalid integer value", "invalid port number",
+    ]
+
+    /// Recognizes the connection errors that a retry cannot fix.
+    ///
+    /// - Parameter text: libpq's verbose message, which covers each of its attempts.
+    static func refusal(in text: String) -> PostgresFailure? {
+        let lines = text.split(separator: "\n")
+        // An earlier attempt may have been at another host, or with an encryption that is optional.
+        let last =
+            lines.last { $0.hasPrefix("connection to server") || $0.hasPrefix("could not") }
+            ?? lines.first
+        let refusal =
+            lines.first { line in refusalStates.contains { line.contains(":  \($0): ") } }
+            ?? last.flatMap { line in
+                // A host's name may contain any word.
+                guard !line.hasPrefix("could not translate") else { return nil }
+                let cause = line.firstRange(of: " failed: ").map { line[$0.upperBound...] } ?? line
+                return refusalTexts.contains { cause.contains($0) } ? line : nil
+            }
+        return refusal.map { PostgresFailure(message: "\($0); check the DSN", isOfSettings: true) }
     }
 }
 
@@ -116,18 +149,13 @@ struct PostgresFailure: Error, Equatable {
         guard unsafe libpq.PQsetnonblocking(connection, 1) == 0 else { throw failure() }
     }
 
-    /// Recognises the failures that a retry cannot fix: authentication, unknown database, no CONNECT grant.
     private func connectFailure() -> PostgresFailure {
         if unsafe libpq.PQconnectionNeedsPassword(connection) == 1 {
             return PostgresFailure(
-                state: "28P01", message: "the server requires a password; add it to the DSN")
+                message: "the server requires a password; add it to the DSN", isOfSettings: true)
         }
-        let lines = unsafe String(cString: libpq.PQerrorMessage(connection)!).split(separator: "\n")
-        for state in ["28P01", "28000", "3D000", "42501"] {
-            guard let line = lines.first(where: { $0.contains(":  \(state): ") }) else { continue }
-            return PostgresFailure(state: state, message: "\(line); check the DSN")
-        }
-        return failure()
+        let text = unsafe libpq.PQerrorMessage(connection).map { unsafe String(cString: $0) }
+        return text.flatMap(PostgresFailure.refusal) ?? failure()
     }
 
     deinit { unsafe libpq.PQfinish(connection) }
