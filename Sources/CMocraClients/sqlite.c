@@ -3,6 +3,7 @@
 
 #include <sqlite3.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 // clang-format off
@@ -24,7 +25,14 @@ typedef struct connection {
     sqlite3_stmt *insert;
     // Only with upserts.
     sqlite3_stmt *removal;
+    struct stat file;
+    struct connection *next_writer;
 } connection;
+
+// The connections that are writing, at most one for each file. Before 3.51.3, SQLite can corrupt a database
+// when one connection commits while another runs a checkpoint: https://sqlite.org/wal.html#the_wal_reset_bug
+static connection *writers;
+static pthread_mutex_t writers_mutex = PTHREAD_MUTEX_INITIALIZER;
 
 static mocra_client_status fail(mocra_client *client, int code) {
     mocra_client_status status = CLIENT_REFUSED;
@@ -52,6 +60,32 @@ static int wait_for_lock(void *context, int attempts) {
     return !((mocra_client *)context)->is_interrupted;
 }
 
+// Waits until no other connection of this process writes the file.
+static mocra_client_status begin_writing(mocra_client *client) {
+    connection *self = client->state;
+    do {
+        pthread_mutex_lock(&writers_mutex);
+        const connection *other = writers;
+        while (other && (other->file.st_dev != self->file.st_dev || other->file.st_ino != self->file.st_ino))
+            other = other->next_writer;
+        if (!other) {
+            self->next_writer = writers;
+            writers = self;
+        }
+        pthread_mutex_unlock(&writers_mutex);
+        if (!other) return CLIENT_OK;
+    } while (wait_for_lock(client, 0));
+    return mocra_driver_fail(client, CLIENT_UNAVAILABLE, "database is locked");
+}
+
+static void end_writing(const connection *self) {
+    pthread_mutex_lock(&writers_mutex);
+    connection **link = &writers;
+    while (*link && *link != self) link = &(*link)->next_writer;
+    if (*link) *link = self->next_writer;
+    pthread_mutex_unlock(&writers_mutex);
+}
+
 static mocra_client_status execute(mocra_client *client, const char *statements) {
     const connection *self = client->state;
     int code = library.sqlite3_exec(self->database, statements, NULL, NULL, NULL);
@@ -65,6 +99,9 @@ static mocra_client_status open_database(mocra_client *client) {
                                 SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL);
     if (code != SQLITE_OK) return fail(client, code);
     library.sqlite3_busy_handler(self->database, wait_for_lock, client);
+    // A database in memory has no file, and leaves the zeros in place.
+    stat(CLIENT_OPTION(client, database), &self->file);
+    if (begin_writing(client) != CLIENT_OK) return client->status;
 
     // Without WAL, a reader would block the crawl. Ids are random, so each batch touches many index pages:
     // the larger cache holds them, and rarer checkpoints write each of them less often.
@@ -89,6 +126,7 @@ static mocra_client_status open_database(mocra_client *client) {
     library.sqlite3_free(setup);
     library.sqlite3_free(insert);
     library.sqlite3_free(removal);
+    end_writing(self);
     return client->status;
 }
 
@@ -105,9 +143,10 @@ static mocra_client_status advance_position(mocra_client *client, size_t count) 
     return status;
 }
 
-// After a failure, closing the connection rolls the transaction back.
+// After a failure, closing the connection rolls the transaction back, and ends the writing.
 static mocra_client_status send_batch(mocra_client *client, client_batch batch) {
     const connection *self = client->state;
+    if (begin_writing(client) != CLIENT_OK) return client->status;
     if (execute(client, "BEGIN IMMEDIATE") != CLIENT_OK) return client->status;
     for (size_t index = 0; index < batch.count; index++) {
         const mocra_client_item *item = &batch.items[index];
@@ -124,6 +163,7 @@ static mocra_client_status send_batch(mocra_client *client, client_batch batch) 
     }
     if (advance_position(client, batch.count) != CLIENT_OK) return client->status;
     if (execute(client, "COMMIT") != CLIENT_OK) return client->status;
+    end_writing(self);
     for (size_t index = 0; index < batch.count; index++) batch.items[index].is_stored = true;
     return CLIENT_OK;
 }
@@ -148,12 +188,14 @@ static mocra_client_status select_rows(mocra_client *client, const char *text, c
 
 static mocra_client_status read_position(mocra_client *client) {
     const connection *self = client->state;
+    if (begin_writing(client) != CLIENT_OK) return client->status;
     char *query = library.sqlite3_mprintf(
         POSITIONS_TABLE " SELECT run, items FROM _mocra_positions WHERE run = %Q AND target = %Q",
         CLIENT_OPTION(client, run), CLIENT_OPTION(client, target));
     if (!query) abort();
     int code = library.sqlite3_exec(self->database, query, add_row, client, NULL);
     library.sqlite3_free(query);
+    end_writing(self);
     return code == SQLITE_OK ? CLIENT_OK : fail(client, code);
 }
 
@@ -162,6 +204,7 @@ static void close_database(mocra_client *client) {
     library.sqlite3_finalize(self->insert);
     library.sqlite3_finalize(self->removal);
     library.sqlite3_close_v2(self->database);
+    end_writing(self);
 }
 
 const client_driver mocra_driver_sqlite = {
