@@ -6,7 +6,6 @@ import MocraFastPath
 final class ExternalFetcher {
     private let context: RunContext
     private let requestBuilder: FetchRequestBuilder
-    private let queue: LaneQueue
     private let statistics: LaneStatistics
     private let control: LaneControl
     private let subrequests: SubrequestClient
@@ -14,7 +13,6 @@ final class ExternalFetcher {
     init(_ parts: LaneParts, _ subrequests: SubrequestClient) {
         context = parts.context
         requestBuilder = parts.requestBuilder
-        queue = parts.queue
         statistics = parts.statistics
         control = parts.control
         self.subrequests = subrequests
@@ -25,9 +23,6 @@ final class ExternalFetcher {
         page.request.normalizeURL()
         let module: Int = page.moduleIndex
         guard !control.isClosing, let step = context.modules[module].external else { throw .cancellation }
-        guard !queue.frontier.hosts.rules.order(for: page.request.url.host).isDropped else {
-            throw Subrequest.refusal("the host is blocked")
-        }
         if let changes = context.sessions.storeGivenCookies(of: page, step) {
             context.durable?.save(changes)
         }

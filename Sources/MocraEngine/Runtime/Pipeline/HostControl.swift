@@ -22,6 +22,8 @@ struct HostControl: Sendable {
         }
     }
 
+    func turns(at url: WebURL) -> DownloadTurns { DownloadTurns(lane: lane, url: url, subject: .page(id)) }
+
     /// The page ends without a request, so no delay follows.
     func spare() { lane.use { $0.queue.frontier.spared(id) } }
 
@@ -35,18 +37,23 @@ struct HostControl: Sendable {
     }
 }
 
+/// Gives the later requests of a download their turns, on the lane that owns its host.
+///
 /// Isolation: any thread.
-extension HostControl: DownloadHost {
+struct DownloadTurns: DownloadHost {
+    let lane: CrawlLane
+    let url: WebURL
+    let subject: RequestGate.Subject
+
     func takeTurn(afterMs ms: Int) async throws(FetchError) {
         try await lane.run { helpers throws(FetchError) in
-            try await helpers.turns.take(for: id, afterMs: ms)
+            try await helpers.turns.take(for: subject, at: url, afterMs: ms)
         }
     }
 
     func report(status: Int, headers: [HeaderField], startedAt: LoopInstant) async {
         let response = SiteResponse(status: status, headers: headers, startedAt: startedAt)
         await lane.run { helpers in
-            let url = helpers.parts.queue.frontier.entry(id).url
             helpers.parts.queue.frontier.noteNavigation(to: url, at: .now())
             helpers.turns.report(response, from: url)
         }

@@ -69,7 +69,8 @@ final class PageFetcher {
             try reachability.checkAddress(of: request.url, host: attempt.entry.host)
         }
         let download = try await fetcher.fetchPage(
-            request, for: attempt.page, saver: attempt.saver, requested: departure(of: attempt.id))
+            request, for: attempt.page, as: .page(attempt.id), saver: attempt.saver,
+            requested: departure(of: attempt.id))
         return fetched(download, from: request.url, attempt)
     }
 

@@ -14,27 +14,28 @@ final class HostTurns {
     private let queue: LaneQueue
     private let control: LaneControl
     private let calls: ModuleCalls
+    private let gate: RequestGate
 
     init(_ parts: LaneParts) {
         context = parts.context
         queue = parts.queue
         control = parts.control
         calls = parts.calls
+        gate = RequestGate(parts.context, parts.queue)
     }
 
     // MARK: Hosts of this lane
 
     /// Waits until a page in flight may send another request. It keeps its slot at the host meanwhile.
-    func take(for id: RequestID, afterMs ms: Int) async throws(FetchError) {
-        let (url, host) = (queue.frontier.entry(id).url, queue.frontier.entry(id).host)
+    func take(for subject: RequestGate.Subject, at url: WebURL, afterMs ms: Int) async throws(FetchError) {
+        let host = queue.frontier.hostIndex(of: url)
         let earliest = LoopInstant.now().advanced(byMs: ms)
         var turn: LoopInstant?
         while true {
             control.preconditionIsolated()
             let now = LoopInstant.now()
-            guard !queue.frontier.hosts[host].isDropped,
-                queue.frontier.hosts[host].politeness.loss(at: now) == nil
-            else { throw .hostBlocked }
+            try gate.check(subject, to: url)
+            guard queue.frontier.hosts[host].politeness.loss(at: now) == nil else { throw .hostBlocked }
             let blockEnd = max(queue.frontier.hosts[host].politeness.blockEnd, sharedPauseEnd(of: url))
             if blockEnd > now { try checkStop(before: blockEnd) }
             var due = max(earliest, blockEnd)

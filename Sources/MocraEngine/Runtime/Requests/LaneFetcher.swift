@@ -11,6 +11,7 @@ final class LaneFetcher {
     private let control: LaneControl
     private let calls: ModuleCalls
     private let slots: HostSlots
+    private let gate: RequestGate
     /// The number of fetches that wait for other runs, by IP address.
     private var awaitedAddresses: [InternetAddress: Int] = [:]
 
@@ -22,13 +23,14 @@ final class LaneFetcher {
         control = parts.control
         calls = parts.calls
         self.slots = slots
+        gate = RequestGate(parts.context, parts.queue)
     }
 
     /// Fetches a page. If the cached response originally set a cookie that the session needs, fetches the
     /// page again without the cache, which does not store cookies.
     func fetchPage(
-        _ request: FetchRequest, for pending: PendingRequest, saver: BodySaver?,
-        requested: (@Sendable () -> Void)?
+        _ request: FetchRequest, for pending: PendingRequest, as subject: RequestGate.Subject,
+        saver: BodySaver?, requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
         // A downloader's own requests would otherwise wait for the slot that their page holds.
         let lendsSlot = pending.request.downloader != nil
@@ -36,13 +38,14 @@ final class LaneFetcher {
         defer { if lendsSlot { slots.use(1, of: pending.request.url.host) } }
         let module = pending.moduleIndex
         let download = try await fetch(
-            request, for: pending.request, of: module, saver: saver, requested: requested)
+            request, for: pending.request, as: subject, of: module, saver: saver, requested: requested)
         guard download.origin == .cache, download.header(CacheRules.cookieMark) != nil,
             context.sessions.cookies?.applies(to: request.url, module: module) == true
         else { return download }
         var page = pending.request
         page.responseCache = .never
-        return try await fetch(request, for: page, of: module, saver: saver, requested: requested)
+        return try await fetch(
+            request, for: page, as: subject, of: module, saver: saver, requested: requested)
     }
 
     /// Fetches once no other run of the process keeps the host busy.
@@ -52,19 +55,20 @@ final class LaneFetcher {
     ///   - module: Nil for a robots.txt.
     ///   - seat: The handle that takes turns at the host. Nil for the run's own handle.
     func fetch(
-        _ request: FetchRequest, for page: Request? = nil, of module: Int?, seat: SharedHostsHandle? = nil,
-        saver: BodySaver? = nil, requested: (@Sendable () -> Void)?
+        _ request: FetchRequest, for page: Request? = nil, as subject: RequestGate.Subject = .exempt,
+        of module: Int?, seat: SharedHostsHandle? = nil, saver: BodySaver? = nil,
+        requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
         let seat = seat ?? context.politeness.sharedHosts
         guard seat != nil || context.fence != nil || !context.network.slots.isEmpty else {
             return try await context.network.router.fetch(
                 request, for: page, of: module, on: lane, services: control.services, saver: saver,
                 requested: requested
-            ) { () throws(FetchError) in }
+            ) { () throws(FetchError) in try gate.check(subject, to: request.url) }
         }
         do throws(FetchError) {
             return try await waitAndFetch(
-                request, for: page, of: module, seat: seat, saver: saver, requested: requested)
+                request, for: page, as: subject, of: module, seat: seat, saver: saver, requested: requested)
         } catch {
             try checkLease()
             throw error
@@ -73,8 +77,8 @@ final class LaneFetcher {
 
     @inline(never)
     private func waitAndFetch(
-        _ request: FetchRequest, for page: Request?, of module: Int?, seat: SharedHostsHandle?,
-        saver: BodySaver?, requested: (@Sendable () -> Void)?
+        _ request: FetchRequest, for page: Request?, as subject: RequestGate.Subject, of module: Int?,
+        seat: SharedHostsHandle?, saver: BodySaver?, requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
         var request = request
         // The lease can also expire while the fetch resolves its host or connects.
@@ -114,10 +118,11 @@ final class LaneFetcher {
             requested: requested
         ) { () throws(FetchError) in
             try checkAfterWaiting(url, host: host, isPage: page != nil)
+            try gate.check(subject, to: url)
         }
     }
 
-    /// Throws if the run stopped, the host was blocked or the lease expired while the fetch waited.
+    /// Throws if the run stopped, the host was paused or the lease expired while the fetch waited.
     @inline(never)
     private func checkAfterWaiting(_ url: WebURL, host: String, isPage: Bool) throws(FetchError) {
         if isPage, control.dismissesWaitingPages { throw .cancellation }
@@ -126,9 +131,7 @@ final class LaneFetcher {
         }
         // An operator's block does not apply to robots.txt and logins: other hosts wait for them.
         let index = queue.frontier.hostIndex(of: url)
-        let isHeld =
-            queue.frontier.hosts[index].isDropped || queue.frontier.hosts[index].politeness.isHeld(at: .now())
-        guard !isPage || !isHeld else {
+        guard !isPage || !queue.frontier.hosts[index].politeness.isHeld(at: .now()) else {
             throw FetchError(
                 kind: .internal, code: "HOST_HELD", message: "an operator blocked the host", isRetryable: true
             )

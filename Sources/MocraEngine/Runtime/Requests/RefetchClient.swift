@@ -1,7 +1,7 @@
 import MocraFastPath
 
-/// Fetches a finished page once more, outside the frontier, with retries. Its module's limits and its host's
-/// robots.txt, delay and blocks apply.
+/// Fetches a finished page once more, outside the frontier, with retries. The job's exclusions, its module's
+/// limits and its host's robots.txt, delay and blocks apply.
 ///
 /// Isolation: the lane that owns it.
 final class RefetchClient {
@@ -16,6 +16,7 @@ final class RefetchClient {
 
     struct Job: Sendable {
         let page: PendingRequest
+        let depth: Int
         /// Accepted besides a success.
         let earlierStatus: Int
         let recorder: Subrequest.Recorder
@@ -87,12 +88,20 @@ final class RefetchClient {
 
     private func send(_ job: Job) async -> Outcome {
         let page: PendingRequest = job.page
+        let subject = RequestGate.Subject.refetch(page, depth: job.depth)
+        do throws(FetchError) {
+            // Its preparation may send requests too.
+            try RequestGate(context, queue).check(subject, to: page.request.url)
+        } catch {
+            return .refused(error.message)
+        }
         if let problem = await job.prepare(control.services) { return .failed(problem) }
         // A recrawl makes no request conditional that has no place in the frontier.
         var subrequest = Subrequest(
             requestBuilder.request(for: page, isPaced: true), for: page.request, of: page.moduleIndex,
             .navigation)
         subrequest.obeysRobots = context.politeness.obeysRobots(page)
+        subrequest.subject = subject
         subrequest.recorder = job.recorder
         do throws(FetchError) {
             let answer = try await subrequests.fetch(subrequest)

@@ -25,11 +25,14 @@ struct Subrequest: Sendable {
     let page: Request
     let module: Int
     var kind: Kind
+    var subject: RequestGate.Subject = .part
     /// False for the files in which a site states its rules.
     var obeysRobots: Bool = true
     /// The host of a page that has yet to be fetched, and lends its slot meanwhile.
     var heldHost: Substring?
     var recorder: Recorder?
+    /// Takes a body that is too large for memory.
+    var saver: BodySaver?
 
     init(_ request: FetchRequest, for page: Request?, of module: Int, _ kind: Kind) {
         var routing = Request(request.url)

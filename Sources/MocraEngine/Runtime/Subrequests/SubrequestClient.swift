@@ -15,6 +15,7 @@ final class SubrequestClient {
     private let fetcher: LaneFetcher
     private let shards: ShardClient
     private let robots: SubrequestRobots
+    private let gate: RequestGate
 
     init(
         _ parts: LaneParts, _ slots: HostSlots, _ turns: HostTurns, _ fetcher: LaneFetcher,
@@ -31,6 +32,7 @@ final class SubrequestClient {
         self.fetcher = fetcher
         self.shards = shards
         robots = SubrequestRobots(parts)
+        gate = RequestGate(parts.context, parts.queue)
     }
 
     /// Sends a subrequest on the lane that owns its host, which need not be this one.
@@ -46,6 +48,8 @@ final class SubrequestClient {
 
     /// Sends a subrequest for a host of this lane.
     func serve(_ subrequest: Subrequest) async throws(FetchError) -> OwnedAnswer {
+        // A refused request must not cause one for robots.txt either.
+        try gate.check(subrequest.subject, to: subrequest.request.url)
         guard subrequest.obeysRobots, context.politeness.obeysRobots(subrequest.module) else {
             return try await send(subrequest)
         }
@@ -98,15 +102,17 @@ final class SubrequestClient {
         var request: FetchRequest = pipeline.sending(subrequest.request)
         guard subrequest.kind != .downloader else {
             if let fence = context.fence { request.maySend = { fence.holdsLease() } }
+            try gate.check(subrequest.subject, to: request.url)
             let download = try await context.network.router.send(
                 request, for: subrequest.page, of: subrequest.module, on: lane, requested: nil
-            ) {}
+            ) { () throws(FetchError) in try gate.check(subrequest.subject, to: subrequest.request.url) }
             return download.owned()
         }
         let pending = PendingRequest(
             request: subrequest.recorder?.page ?? subrequest.page, moduleIndex: subrequest.module,
             nodeIndex: 0, parent: nil)
-        let download = try await fetcher.fetchPage(request, for: pending, saver: nil, requested: nil)
+        let download = try await fetcher.fetchPage(
+            request, for: pending, as: subrequest.subject, saver: subrequest.saver, requested: nil)
         let answer = download.owned()
         let writes: [Attempt.Write]
         if let recorder = subrequest.recorder {

@@ -52,6 +52,8 @@ final class SubrequestRobots {
         var ticket = RobotsTicket(origin: subrequest.request.url.origin, isRefresh: true)
         var next = subrequest
         next.recorder = nil
+        next.saver = nil
+        next.subject = .part
         next.obeysRobots = false
         let messages = RobotsMessages(context: context)
         while true {

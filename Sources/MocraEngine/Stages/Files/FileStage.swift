@@ -24,7 +24,7 @@ final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
             fileBytesMax: context.plan.configuration.download.maxFileSizeBytes,
             mayStream: SavedFileStage.streamingRule(
                 after: usage?.streamingRule(for: attempt), context.politeness.pageRobots[attempt.module]),
-            patience: context.outputs.patience, host: attempt.host,
+            patience: context.outputs.patience, host: attempt.host.turns(at: attempt.url),
             isOvertime: { [context] in context.stopCause == .maxTime },
             fail: { [context] in context.fail(.sink($0)) })
         return .next

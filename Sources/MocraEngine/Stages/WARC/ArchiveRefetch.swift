@@ -3,7 +3,7 @@ import MocraFastPath
 /// Fetches the pages of lost WARC parts again, for the archives alone.
 ///
 /// They are subrequests: no step sees them, so no item or link repeats, and no budget or rank holds them up.
-/// Their hosts' robots.txt, delays and blocks still apply.
+/// The job's exclusions and their hosts' robots.txt, delays and blocks still apply.
 struct ArchiveRefetch: Sendable {
     private typealias Outcome = RefetchClient.Outcome
 
@@ -122,7 +122,9 @@ struct ArchiveRefetch: Sendable {
             isArchived.value = !writes.isEmpty
             return writes
         }
-        let job = RefetchClient.Job(page: candidate.payload, earlierStatus: page.status, recorder: recorder) {
+        let job = RefetchClient.Job(
+            page: candidate.payload, depth: candidate.depth, earlierStatus: page.status, recorder: recorder
+        ) {
             await loadUsage(of: candidate.payload, $0)
         }
         let outcome = await services.refetch(job)
