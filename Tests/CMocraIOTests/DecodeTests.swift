@@ -165,9 +165,9 @@ struct DecodeTests {
 
     @Test("a decompression bomb is stopped soon after it exceeds the ratio limit")
     func bomb() {
-        // 33 KB expand to 5 MB, a ratio of 159 to 1.
-        let deflated = Deflate.zeros(matches: 20_000)
-        let plainCount = 1 + 258 * 20_000
+        // 80 KB expand to 13 MB, a ratio of 159 to 1.
+        let deflated = Deflate.zeros(matches: 50_000)
+        let plainCount = 1 + 258 * 50_000
         for ratio in [1, 10, 100, 158] as [UInt32] {
             for size in [1, 100, 4096, deflated.count] {
                 let decoding = Decoding(MOCRA_CODING_DEFLATE, ratioMax: ratio)
@@ -176,9 +176,9 @@ struct DecodeTests {
                 let outcome = decoding.decode(deflated, pieces: pieces)
                 #expect(outcome.status == "BOMB", "ratio \(ratio), pieces of \(size)")
                 // Decoding stops within one step of the output that the ratio allows for the input so far.
-                #expect(outcome.bytes.count >= 1 << 20)
-                let given = min(((1 << 20) / 159 / size + 1) * size, deflated.count)
-                let allowed = max(1 << 20, given * Int(ratio)) + 2 * 65536
+                #expect(outcome.bytes.count >= (10 << 20) - 65536)
+                let given = min(((10 << 20) / 159 / size + 1) * size, deflated.count)
+                let allowed = max(10 << 20, given * Int(ratio)) + 2 * 65536
                 #expect(size < 4096 || outcome.bytes.count <= allowed, "\(outcome)")
             }
         }
@@ -191,13 +191,15 @@ struct DecodeTests {
         #expect(limited.status == "TOO_LARGE" && limited.bytes.count == 1_000_000)
     }
 
-    @Test("the compression ratio limit does not apply below 1 MiB of output")
+    @Test("the compression ratio limit does not apply up to 10 MiB of output")
     func smallRatio() {
-        let below = Deflate.zeros(matches: 4_064)
-        #expect(1 + 258 * 4_064 < 1 << 20)
+        let below = Deflate.zeros(matches: 40_642)
+        #expect(1 + 258 * 40_642 <= 10 << 20)
         #expect(Decoding(MOCRA_CODING_DEFLATE, ratioMax: 1).decode(below).status == "OK")
-        let above = Deflate.zeros(matches: 4_065)
+        let above = Deflate.zeros(matches: 40_643)
         #expect(Decoding(MOCRA_CODING_DEFLATE, ratioMax: 1).decode(above).status == "BOMB")
+        let atDefaultLimit = Decoding(MOCRA_CODING_DEFLATE, decodedMax: 10 << 20, ratioMax: 1)
+        #expect(atDefaultLimit.decode(above).status == "BOMB")
     }
 
     @Test("deflate output is complete whatever the output buffer's initial capacity")

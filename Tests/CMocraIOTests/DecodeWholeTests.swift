@@ -88,13 +88,13 @@ struct DecodeWholeTests {
 
     @Test("buffered and streamed decoding detect a bomb at the same ratio")
     func bombs() {
-        for matches in [4_064, 4_065] {
+        for matches in [40_642, 40_643] {
             let plain = Array(repeating: 0 as UInt8, count: 1 + 258 * matches)
             let bytes = Deflate.gzip(Deflate.zeros(matches: matches), of: plain)
             let edge = UInt32(plain.count / bytes.count)
             for ratio in [1, edge - 1, edge, edge + 1] {
                 let outcome = expectOneOutcome(MOCRA_CODING_GZIP, bytes, ratioMax: ratio, "\(ratio)")
-                let isBomb = plain.count >= 1 << 20 && plain.count > bytes.count * Int(ratio)
+                let isBomb = plain.count > 10 << 20 && plain.count > bytes.count * Int(ratio)
                 #expect(outcome.status == (isBomb ? "BOMB" : "OK"), "\(matches), \(ratio)")
             }
         }

@@ -295,7 +295,7 @@ struct SitemapParserTests {
 
     @Test("a gzipped sitemap that is a decompression bomb is refused")
     func aGzipBombIsRefused() throws {
-        let bomb = try Gzip.compress([UInt8](repeating: 0x20, count: 8 << 20))
+        let bomb = try Gzip.compress([UInt8](repeating: 0x20, count: 12 << 20))
         #expect(ReadSitemap(bomb).error == .bomb)
         var limits = SitemapLimits()
         limits.decodedBytesMax = 1 << 19

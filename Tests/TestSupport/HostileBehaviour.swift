@@ -20,7 +20,7 @@ public struct HostileBehaviour: Sendable, CustomStringConvertible {
     }
 
     /// The body size limit that clients must set for these behaviours.
-    public static let bodyBytesMax = 4 << 20
+    public static let bodyBytesMax = 10 << 20
 
     /// What the origin does, in words.
     public var name: String

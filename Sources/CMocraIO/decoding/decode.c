@@ -13,7 +13,9 @@
 
 enum {
     // The ratio limit applies only above this decoded size.
-    RATIO_BYTES_MIN = 1024 * 1024,
+    RATIO_FREE_BYTES = 10 * 1024 * 1024,
+    // What the data between two codings may have beyond twice the size limit.
+    BETWEEN_EXTRA_BYTES = 1024 * 1024,
     // The output between two ratio checks, which bounds the overshoot.
     STEP_BYTES_MAX = 64 * 1024,
     GROW_BYTES_MIN = 4096,
@@ -182,14 +184,17 @@ static int stages_begin(mocra_decoder *decoder) {
     return MOCRA_OK;
 }
 
-static bool ratio_exceeded(const mocra_decoder *decoder, uint64_t decoded, uint64_t received) {
+// Whether this much output of a stage exceeds the ratio to its own input, or to that of the chain.
+static bool ratio_exceeded(const mocra_decoder *decoder, const decode_stage *stage, uint64_t decoded) {
+    uint64_t received = stage->received < decoder->received ? stage->received : decoder->received;
     uint64_t allowed = 0;
     bool unbounded = __builtin_mul_overflow(received, (uint64_t)decoder->options.ratio_max, &allowed);
-    return decoded >= RATIO_BYTES_MIN && !unbounded && decoded > allowed;
+    return decoded > RATIO_FREE_BYTES && !unbounded && decoded > allowed;
 }
 
 static bool too_much_between(const mocra_decoder *decoder, uint64_t decoded) {
-    return decoded > RATIO_BYTES_MIN && (decoded - RATIO_BYTES_MIN) / 2 > decoder->options.decoded_max;
+    return decoded > BETWEEN_EXTRA_BYTES &&
+           (decoded - BETWEEN_EXTRA_BYTES) / 2 > decoder->options.decoded_max;
 }
 
 // Reserves output space for the last stage, up to decoded_max. Returns MORE at the limit, where the caller
@@ -235,13 +240,12 @@ static int stage_step(mocra_decoder *decoder, uint32_t at, decode_io *io, bool *
     int result = stage->method->step(stage, io);
     size_t made = room - io->room;
     *full = io->room == 0;
+    // The byte beyond the size limit counts, so that a limit of RATIO_FREE_BYTES does not hide every bomb.
+    if (ratio_exceeded(decoder, stage, stage->decoded + made)) return MOCRA_ERR_BOMB;
     if (at_limit) return made > 0 ? MOCRA_ERR_TOO_LARGE : result;
     stage->decoded += made;
     if (last) out->length += made;
-    if (ratio_exceeded(decoder, stage->decoded, stage->received) ||
-        ratio_exceeded(decoder, stage->decoded, decoder->received) ||
-        (!last && too_much_between(decoder, stage->decoded)))
-        return MOCRA_ERR_BOMB;
+    if (!last && too_much_between(decoder, stage->decoded)) return MOCRA_ERR_BOMB;
     int further = last ? MOCRA_OK : stage_run(decoder, at + 1, decoder->owner->scratch[at], made, out);
     return further != MOCRA_OK ? further : result;
 }
@@ -267,7 +271,7 @@ static int whole_decode(mocra_decoder *decoder, const uint8_t *data, size_t leng
     // The largest output that cannot count as a bomb.
     size_t limit = 0;
     if (__builtin_mul_overflow(length, (size_t)options->ratio_max, &limit)) limit = SIZE_MAX;
-    if (limit < RATIO_BYTES_MIN) limit = RATIO_BYTES_MIN - 1;
+    if (limit < RATIO_FREE_BYTES) limit = RATIO_FREE_BYTES;
     if (limit > options->decoded_max) limit = options->decoded_max;
     int status =
         decode_deflate_whole(&decoder->owner->deflate, (uint8_t)options->coding, data, length, limit, out);

@@ -21,8 +21,8 @@ typedef struct mocra_decoder mocra_decoder;
 typedef struct mocra_decoder_options {
     // Codings in the order they were applied, as in mocra_http1_head.coding.
     uint32_t coding;
-    // The maximum ratio of decoded to received bytes, enforced with BOMB after 1 MiB of output. It applies to
-    // each coding in a chain, and to the whole chain.
+    // The maximum ratio of decoded to received bytes, enforced with BOMB beyond 10 MiB of output. It applies
+    // to each coding in a chain, and to the whole chain.
     uint32_t ratio_max;
     // Decoding stops with TOO_LARGE at this size, keeping the output so far. Data between two codings is
     // streamed, and is a BOMB beyond twice this size plus 1 MiB.

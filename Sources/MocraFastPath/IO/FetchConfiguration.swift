@@ -68,7 +68,7 @@ public struct FetchConfiguration: Sendable, Equatable {
     public var maxResponseSizeBytes = 10 << 20
     /// The maximum size of a response's status line and headers.
     public var maxHeaderSizeBytes = 64 << 10
-    /// The maximum ratio of decoded to received bytes. A body that exceeds it fails with `.bomb`.
+    /// The maximum ratio of decoded to received bytes. A body over 10 MiB that exceeds it fails with `.bomb`.
     public var maxDecompressionRatio = 200
     /// The default `Accept-Encoding`; empty omits the header. Responses are decoded even if their coding was
     /// not requested.

@@ -23,7 +23,7 @@ package enum GzipInflaterError: Error, Sendable, Equatable {
 
     /// - Parameters:
     ///   - decodedBytesMax: The size at which the output is truncated.
-    ///   - ratioMax: The maximum ratio of decoded to encoded bytes, enforced after 1 MiB of output.
+    ///   - ratioMax: The maximum ratio of decoded to encoded bytes, enforced beyond 10 MiB of output.
     /// - Errors: `memory`.
     package init(decodedBytesMax: Int, ratioMax: UInt32) throws(GzipInflaterError) {
         var made: OpaquePointer?

@@ -118,7 +118,7 @@ struct EngineSitemapTests {
         for level in 0..<9 { site.set("http://a.test/\(level).xml", index("/\(level + 1).xml")) }
         var bomb = FakeAnswer()
         bomb.body = try Gzip.compress(
-            Array("http://a.test/found\n".utf8) + [UInt8](repeating: 0x20, count: 8 << 20))
+            Array("http://a.test/found\n".utf8) + [UInt8](repeating: 0x20, count: 12 << 20))
         site.set("http://a.test/bomb.xml", bomb)
         let crawled = try await crawl(site, from: ["http://a.test/"])
         #expect(site.count("http://a.test/3.xml") == 1 && site.count("http://a.test/4.xml") == 0)
