@@ -169,8 +169,16 @@ struct SiteSitemap: Node {
             || bytes.hasPrefix(ignoringCase: "<head>", at: start)
     }
 
+    private static func isJSONFeed(_ response: borrowing Response) -> Bool {
+        let type = response.contentType
+        return response.withBody { body in
+            unsafe body.withUnsafeBytes { JSONFeed.isFeed(unsafe Span(_unsafeBytes: $0), declaredAs: type) }
+        }
+    }
+
     @inline(never)
     private static func searchListFormat(of response: borrowing Response) -> SitemapFormat? {
+        if isJSONFeed(response) { return .json }
         let head = response.withBody { body in
             unsafe body.withUnsafeBytes { unsafe Array($0.prefix(XMLList.headBytes)) }
         }
@@ -254,7 +262,7 @@ struct SiteSitemap: Node {
         let limits = SitemapLimits()
         let level = response.meta[levelKey].flatMap { Int($0) } ?? 0
         let pages = response.meta[pagesKey].map { NodeKey($0) } ?? SitePage.key
-        var parser = SitemapParser(limits)
+        var parser = SitemapParser(limits, isJSONFeed: isJSONFeed(response))
         var requests: [Request] = []
         var files: [Request] = []
         var (tooDeep, unusable) = (0, 0)

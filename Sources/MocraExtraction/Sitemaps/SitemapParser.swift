@@ -36,10 +36,11 @@ package struct SitemapParser: ~Copyable {
     private var decoder = SitemapDecoder()
     private var scanner: SitemapScanner
     private var reader: SitemapReader
+    private var json: JSONFeed
     private var content = Content.unknown
     /// The first bytes, until two of them tell whether they are gzip.
     private var head: [UInt8] = []
-    /// The current line of a text, or all of a JSON document.
+    /// The current line of a text.
     private var line: [UInt8] = []
     private var isLineTooLong = false
     private var decodedBytes = 0
@@ -49,7 +50,9 @@ package struct SitemapParser: ~Copyable {
     /// Whether one of `SitemapLimits` ended the reading.
     package private(set) var isLimited = false
 
-    package init(_ limits: SitemapLimits = SitemapLimits()) {
+    /// - Parameter isJSONFeed: Without it, JSON has entries only after a feed's `version`.
+    package init(_ limits: SitemapLimits = SitemapLimits(), isJSONFeed: Bool = false) {
+        json = JSONFeed(limits, isFeed: isJSONFeed)
         self.limits = limits
         scanner = SitemapScanner(valueBytesMax: limits.locationBytesMax + 1)
         reader = SitemapReader(limits)
@@ -89,7 +92,7 @@ package struct SitemapParser: ~Copyable {
         }
         report.skipped += reader.skipped
         report.format = content == .text ? .text : reader.format ?? .unknown
-        if content == .json, JSONFeed.begins(line) { report.format = .json }
+        if content == .json, json.isFeed { report.format = .json }
         return report
     }
 
@@ -188,8 +191,10 @@ package struct SitemapParser: ~Copyable {
             switch content {
             case .xml: scan(byte, found)
             case .text: lineByte(byte, found)
-            case .json: if line.count < XMLList.headBytes || isJSONFeed() { line.append(byte) }
-            case .unknown where byte == UInt8(ascii: "{"): (content, line) = (.json, [byte])
+            case .json: jsonByte(byte, found)
+            case .unknown where byte == UInt8(ascii: "{"):
+                content = .json
+                jsonByte(byte, found)
             case .unknown:
                 if ASCII.isWhitespace(byte) { continue }
                 content = byte == UInt8(ascii: "<") ? .xml : .text
@@ -198,9 +203,12 @@ package struct SitemapParser: ~Copyable {
         }
     }
 
-    private mutating func isJSONFeed() -> Bool {
-        if report.format == .unknown { report.format = JSONFeed.begins(line) ? .json : .text }
-        return report.format == .json
+    private mutating func jsonByte(_ byte: UInt8, _ found: (SitemapEntry) -> Void) {
+        switch json.read(byte) {
+        case .entry(let entry): hand(entry, found)
+        case .unusable: report.skipped += 1
+        case nil: break
+        }
     }
 
     private mutating func readEnd(_ found: (SitemapEntry) -> Void) {
@@ -212,15 +220,8 @@ package struct SitemapParser: ~Copyable {
             if scanner.isInMarkup || reader.isInEntry { report.isTruncated = true }
             reader.finish()
         case .text: if !report.isTruncated { endLine(found) }
-        case .json where isJSONFeed():
-            guard let entries = JSONFeed.entries(in: line, limits) else {
-                report.isTruncated = true
-                return
-            }
-            for entry in entries {
-                if let entry { hand(entry, found) } else { report.skipped += 1 }
-            }
-        case .json, .unknown: break
+        case .json: if json.isFeed, json.isCut { report.isTruncated = true }
+        case .unknown: break
         }
     }
 

@@ -35,7 +35,7 @@ struct SitemapReader: Sendable {
 
     private static let smallBytesMax = 128
     /// The limit of the image extension to the sitemap protocol.
-    private static let filesMax: Int = 1_000
+    static let filesMax: Int = 1_000
 
     private static let basesMax: Int = 8
     /// The elements with which a script's error message may precede the XML.
