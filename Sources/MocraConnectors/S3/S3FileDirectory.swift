@@ -30,7 +30,7 @@ final class S3FileDirectory: Sendable {
 
     init(_ location: S3Location) throws(AWSError) {
         self.location = location
-        objects = S3Objects(client: try S3Client(location, retryMs: Self.retryMs))
+        objects = S3Objects(client: try S3Client(location, retryMs: Self.retryMs, sharesThread: true))
     }
 
     /// Returns the file's path below the URL, and whether that differs from the name that it asked for.

@@ -1,15 +1,13 @@
 internal import Dispatch
 internal import MocraConfiguration
 internal import MocraFastPath
-internal import Synchronization
 
 /// Saves files to S3, and downloads seed lists and archives from it.
 final class S3FileStore: RemoteFileStore {
     private static let readRetryMs = 10_000
     private static let rangeBytes: Int = 4 << 20
 
-    /// By directory URL. They stay open, since nothing marks the last file of a directory.
-    private let directories = Mutex<[String: S3FileDirectory]>([:])
+    private let directories: OpenDirectories = OpenDirectories()
 
     func refusal(of url: String) -> String? {
         do throws(AWSError) {
@@ -113,12 +111,8 @@ final class S3FileStore: RemoteFileStore {
         async throws(SinkError) -> SavedFile
     {
         do throws(AWSError) {
-            let target = try directories.withLock { directories throws(AWSError) in
-                if let known = directories[directory] { return known }
-                let target = try S3FileDirectory(try S3Location(directory))
-                directories[directory] = target
-                return target
-            }
+            let target = try directories.acquire(directory)
+            defer { directories.release(directory) }
             let (path, isRenamed) = try await target.save(
                 try await FileSlice.read(file, 0..<size), as: name, patience: patience)
             return SavedFile(

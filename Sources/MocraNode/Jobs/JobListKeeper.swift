@@ -8,7 +8,8 @@ import MocraFastPath
 import MocraRaft
 import Synchronization
 
-/// Copies the files of a cluster's resumable jobs from other members, and removes those of expired runs.
+/// Copies the files of a cluster's resumable jobs from other members, and removes those that are replaced
+/// or expired.
 struct JobListKeeper: Sendable {
     private static let pattern: String = "/runs/{id}/files/{name}"
     private static let pieceBytes: Int = 512 << 10
@@ -57,6 +58,7 @@ struct JobListKeeper: Sendable {
         // By run, the record whose files this node has. A change can add files.
         var complete: [String: String] = [:]
         var failures: [String: String] = [:]
+        var listed: [String: [String]] = [:]
         for round in 0... {
             let looksAtAll = round.isMultiple(of: Self.endedRounds)
             let runs =
@@ -66,13 +68,19 @@ struct JobListKeeper: Sendable {
                 } ?? []
             if looksAtAll, case let ids = Set(runs.map(\.id)) {
                 complete = complete.filter { ids.contains($0.key) }
+                failures = failures.filter { ids.contains($0.key) }
+                listed = listed.filter { ids.contains($0.key) }
             }
             // Runs that wait for their lists come first.
             for run in runs.filter({ complete[$0.id] != Self.version(of: $0) }).sorted(by: {
                 $0.isUnfinished && !$1.isUnfinished
             }) {
                 do {
-                    guard let record = RunRecord(run), try await copyFiles(of: record) else { continue }
+                    guard let record = RunRecord(run) else { continue }
+                    let files: [String] = record.job?.files ?? []
+                    let earlier: [String] = listed.updateValue(files, forKey: run.id) ?? []
+                    ReplacedLists.note(earlier, replacedBy: files, in: lists.directory(of: record))
+                    guard try await copyFiles(of: record) else { continue }
                     complete[run.id] = Self.version(of: run)
                     failures[run.id] = nil
                 } catch {
@@ -81,6 +89,7 @@ struct JobListKeeper: Sendable {
                 }
             }
             pulse.isCopyingLists.store(false, ordering: .relaxed)
+            await ReplacedLists.removeUnused()
             if round % Self.sweepRounds == Self.sweepRounds - 1 { await sweep() }
             // The sleep fails only when the task is cancelled.
             guard (try? await Task.sleep(for: Self.interval)) != nil else { return }

@@ -170,6 +170,8 @@ struct JobRoutes: RouteGroup {
             try await manager.change(id, replace)
         }
         await BlockingPool.disk.run { uploads.forEach(JobLists.remove) }
+        ReplacedLists.note(
+            earlier.files, replacedBy: job.files, in: JobLists(manager.files).directory(of: record))
         let newFiles = job.files.filter { !earlier.files.contains($0) }
         if await !JobListKeeper(manager, cluster, node.runIndex).waitForCopies(of: newFiles, in: id) {
             warnings.append("warning: no other node has copied the new lists yet")

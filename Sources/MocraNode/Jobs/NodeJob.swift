@@ -11,6 +11,7 @@ package struct NodeJob: Sendable {
     private let compiler: any JobCompiler
     private let place: JobPlace
     private let missingFiles: @Sendable () -> [String]
+    private let hold: ReplacedLists.Hold
 
     /// Nil unless the run has a job.
     ///
@@ -21,6 +22,7 @@ package struct NodeJob: Sendable {
         self.compiler = compiler
         place = Self.place(of: record, setup, configuration, files)
         missingFiles = { JobLists(files).missingFiles(of: record) }
+        hold = ReplacedLists.Hold(job.files.map { JobLists(files).path($0, of: record) })
     }
 
     static func place(

@@ -45,6 +45,8 @@ final class S3Client: Sendable {
     private let backoff: RetrySchedule
     private let onTrouble: @Sendable (String?) -> Void
     private let fetcher: Fetcher
+    /// Set if other clients use `fetcher` too.
+    private let shared: SharedFetcher?
     private let credentials: AWSCredentialCache
     private let state: Mutex<State>
     private let isClosed = Atomic(false)
@@ -52,9 +54,11 @@ final class S3Client: Sendable {
     /// - Parameters:
     ///   - retryMs: How long a request is retried. Nil retries until the task is cancelled.
     ///   - onTrouble: Gets the reason when requests keep failing, and nil once they succeed again.
-    init(_ location: S3Location, retryMs: Int?, onTrouble: @escaping @Sendable (String?) -> Void = { _ in })
-        throws(AWSError)
-    {
+    ///   - sharesThread: For a client that is dropped instead of closed, and of which there may be many.
+    init(
+        _ location: S3Location, retryMs: Int?, sharesThread: Bool = false,
+        onTrouble: @escaping @Sendable (String?) -> Void = { _ in }
+    ) throws(AWSError) {
         let connection = location.connection
         let environment = try AWSEnvironment(profile: connection.profile)
         let region = connection.region ?? environment.region
@@ -80,13 +84,21 @@ final class S3Client: Sendable {
         let retryMaxMs = connection.retryMaxMs ?? max(10_000, connection.retryBaseMs ?? 0)
         backoff = .fullJitter(baseMs: min(connection.retryBaseMs ?? 500, retryMaxMs), maxMs: retryMaxMs)
         state = Mutex(State(region: region ?? "us-east-1"))
-        fetcher = try Self.makeFetcher(timeoutMs: timeoutMs, caFile: connection.caFile ?? environment.caFile)
+        let settings = SharedFetcher.Settings(
+            timeoutMs: connection.timeoutMs, caFile: connection.caFile ?? environment.caFile)
+        let make = { () throws(AWSError) -> Fetcher in
+            try Self.makeFetcher(timeoutMs: settings.timeoutMs, caFile: settings.caFile)
+        }
+        shared = sharesThread ? try SharedFetcher.with(settings, making: make) : nil
+        fetcher = if let shared { shared.fetcher } else { try make() }
         credentials = AWSCredentialCache(profile: connection.profile, fetcher: fetcher)
     }
 
     deinit {
         // A run that fails to start does not close its sinks.
-        if !isClosed.load(ordering: .relaxed) { Task { [fetcher] in await fetcher.shutdown() } }
+        if shared == nil, !isClosed.load(ordering: .relaxed) {
+            Task { [fetcher] in await fetcher.shutdown() }
+        }
     }
 
     var health: StoreHealth { state.withLock { $0.health } }
@@ -96,7 +108,7 @@ final class S3Client: Sendable {
 
     /// Fails all requests, including those that are being retried.
     func close() async {
-        if !isClosed.exchange(true, ordering: .relaxed) { await fetcher.shutdown() }
+        if !isClosed.exchange(true, ordering: .relaxed), shared == nil { await fetcher.shutdown() }
     }
 
     /// Returns a successful response, or one with a status that the request expects.
