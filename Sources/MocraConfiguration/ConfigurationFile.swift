@@ -16,7 +16,6 @@ package struct ConfigurationFile: Sendable {
         let file: TextFile
         do throws(TextFileError) {
             file = try TextFile(path: path)
-            try file.requireUnicode(file.entries)
         } catch {
             throw Self.fault(path, error.reason)
         }

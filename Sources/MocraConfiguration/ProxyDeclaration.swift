@@ -192,20 +192,15 @@ public struct ProxyDeclaration: Sendable, Equatable {
         return proxies(in: try TextFile(body, name: provider.origin), isTrusted: isTrusted)
     }
 
-    /// Parses proxy URLs and the `host:port:user:password` form that proxy vendors export.
+    /// The valid proxies among a provider's words.
     static func proxies(in file: TextFile, isTrusted: Bool) -> [FetchProxy] {
         let words = file.entries.flatMap {
             $0.text.split(whereSeparator: \.isWhitespace).prefix { $0.first != "#" }
         }
         return words.compactMap { word in
-            var url = String(word)
-            let parts = word.split(separator: ":", maxSplits: 3)
-            if parts.count == 4, UInt16(parts[1]) != nil, word.first != "[" {
-                url = "\(percentEncoded(parts[2])):\(percentEncoded(parts[3]))@\(parts[0]):\(parts[1])"
-            }
             // The words of a heading or an error message would parse as host names.
             guard word.dropLast().contains(where: { $0 == ":" || $0 == "." }) else { return nil }
-            return try? FetchProxy(url, isTrusted: isTrusted)
+            return try? FetchProxy(String(word), isTrusted: isTrusted)
         }
     }
 

@@ -11,6 +11,11 @@ extension CrawlCommand {
                 URL. Repeatable.
                 """, valueName: "file"))
         var from: [String] = []
+        @Option(
+            help: ArgumentHelp(
+                "The column or JSON member of --from with the URLs, by name or number (default: detected).",
+                valueName: "name"))
+        var urlColumn: String?
         @Flag(
             help: """
                 Fetch exactly the inputs of --from. Writes one row for each, follows redirects to any host, \

@@ -21,11 +21,16 @@ struct ListFile {
     /// Whether the command has no URL arguments.
     private let isOnlySource: Bool
     private let name: String
+    /// The value of `--url-column`.
+    private let column: String?
 
     /// - Parameters:
     ///   - isList: Whether every row is an input, valid or not. `seeds` then has the first valid one.
     ///   - countMax: A list with more seeds is streamed.
-    init(_ path: String, isList: Bool, isPersistent: Bool, isOnlySource: Bool, countMax: Int) throws {
+    init(_ path: String, isList: Bool, isPersistent: Bool, isOnlySource: Bool, countMax: Int, column: String?)
+        throws
+    {
+        self.column = column
         self.isOnlySource = isOnlySource
         name =
             path == "-"
@@ -73,7 +78,7 @@ struct ListFile {
     private mutating func readFirstInputs(_ text: TextReader) throws {
         var first: [ListInput] = []
         do {
-            var reader = try SeedReader(text)
+            var reader = try SeedReader(text, column: column)
             while first.last?.isValid != true, first.count < Self.inMemoryCountMax,
                 let input = try reader.nextInput()
             {
@@ -94,7 +99,7 @@ struct ListFile {
     private mutating func readFirstPipedInputs(_ text: TextReader) throws {
         var first: [ListInput] = []
         do {
-            let pipe = try PipedInputs(text)
+            let pipe = try PipedInputs(text, column: column)
             while first.last?.isValid != true, first.count < Self.inMemoryCountMax,
                 let inputs = try pipe.read(countMax: 1)
             {
@@ -121,7 +126,7 @@ struct ListFile {
         var reader: SeedReader
         var listed: [Seed] = []
         do {
-            reader = try SeedReader(text)
+            reader = try SeedReader(text, column: column)
             while listed.count <= countMax, let seed = try reader.next() { listed.append(seed) }
         } catch {
             throw ExitError(ExitError.wrongUse, "--from \(error)")

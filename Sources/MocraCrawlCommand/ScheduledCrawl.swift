@@ -120,7 +120,8 @@ actor ScheduledCrawl {
                 ExitError.wrongUse, "--every reads the list again for each run: pass a file with --from FILE")
         }
         var list = try StartList(
-            urls: command.urls, from: command.seeds.from, isList: command.seeds.list, isPersistent: true)
+            urls: command.urls, from: command.seeds.from, column: command.seeds.urlColumn,
+            isList: command.seeds.list, isPersistent: true)
         try list.readRest { _ in }
         let named = list.seeds
         var probe = command

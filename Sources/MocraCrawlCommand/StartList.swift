@@ -14,15 +14,18 @@ struct StartList {
     private var ranked: [Seed] = []
 
     /// - Parameter isList: Whether every row is an input, valid or not. `seeds` then has the first valid one.
-    init(urls arguments: [String], from paths: [String], isList: Bool, isPersistent: Bool) throws {
+    init(urls arguments: [String], from paths: [String], column: String?, isList: Bool, isPersistent: Bool)
+        throws
+    {
         try self.init(
-            seeds: try arguments.map { try Seed(argument: $0) }, from: paths, isList: isList,
+            seeds: try arguments.map { try Seed(argument: $0) }, from: paths, column: column, isList: isList,
             isPersistent: isPersistent, inMemoryCountMax: ListFile.inMemoryCountMax)
     }
 
     /// - Parameter inMemoryCountMax: Lists with more seeds than this are streamed.
     init(
-        seeds arguments: [Seed], from paths: [String], isList: Bool, isPersistent: Bool, inMemoryCountMax: Int
+        seeds arguments: [Seed], from paths: [String], column: String?, isList: Bool, isPersistent: Bool,
+        inMemoryCountMax: Int
     )
         throws
     {
@@ -31,11 +34,14 @@ struct StartList {
             throw ExitError(
                 ExitError.wrongUse, "--list takes its inputs from --from FILE, or from - for standard input")
         }
+        guard column == nil || !paths.isEmpty else {
+            throw ExitError(ExitError.wrongUse, "--url-column requires --from FILE")
+        }
         var known: Set<String> = []
         for path in paths where known.insert(path).inserted {
             let file = try ListFile(
                 path, isList: isList, isPersistent: isPersistent, isOnlySource: arguments.isEmpty,
-                countMax: max(0, inMemoryCountMax + arguments.count - seeds.count))
+                countMax: max(0, inMemoryCountMax + arguments.count - seeds.count), column: column)
             if !isList || seeds.isEmpty { seeds += file.seeds }
             columns += file.columns.filter { [columns] in !columns.contains($0) }
             files.append(file)

@@ -250,7 +250,6 @@ private final class HTTPReceiver: ItemReceiver {
         guard let path = options.headerFile else { return [] }
         do throws(TextFileError) {
             let file = try TextFile(path: path)
-            try file.requireUnicode(file.entries)
             return try file.entries.map { line throws(TextFileError) in
                 // The parser's error quotes the text before the colon, which may be part of a secret.
                 guard let field = try? HeaderField(line: String(line.text[...].trimmed)) else {

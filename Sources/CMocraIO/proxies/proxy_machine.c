@@ -117,8 +117,12 @@ static int connect_step(mocra_negotiation *negotiation, char *reason, size_t siz
         return MOCRA_ERR_PROXY_AUTH;
     }
     if (head.status >= 300) {
-        char text[64] = "it responded to CONNECT with status ";
+        char text[128] = "it responded to CONNECT with status ";
         put_number(text + strlen(text), head.status);
+        // Many proxies allow only port 443. They forward plain HTTP, but only if they get the host's name.
+        if ((head.status == 403 || head.status == 405) && negotiation->target.port != 443 &&
+            !negotiation->target.by_name)
+            strcat(text, "; plain HTTP needs no CONNECT with --allow-private or proxy.trusted");
         say(reason, size, text);
         return MOCRA_ERR_PROXY_REFUSED;
     }

@@ -8,6 +8,8 @@ struct CrawlJob: Equatable {
     var urls: [String] = []
     /// The seed lists.
     var from: [String] = []
+    /// The column of those lists that has the URLs.
+    var urlColumn: String?
     var maxTime: String?
     /// The upload with the state of a stopped crawl that the job continues.
     var movedCrawl: String?

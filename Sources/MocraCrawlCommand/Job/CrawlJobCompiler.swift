@@ -173,7 +173,7 @@ package struct CrawlJobCompiler: JobCompiler {
         }
         var list = try StartList(
             seeds: try job.urls.map(Self.seed),
-            from: try job.from.map { try sources.path($0, flag: "--from") },
+            from: try job.from.map { try sources.path($0, flag: "--from") }, column: job.urlColumn,
             isList: job.plan.isList == true && job.movedCrawl == nil, isPersistent: true,
             inMemoryCountMax: Self.storedSeedsMax)
         job.plan.takeSeeds(of: list)
@@ -218,7 +218,8 @@ package struct CrawlJobCompiler: JobCompiler {
         var changes = requested
         var list = try StartList(
             seeds: try changes.urls.map(Self.seed),
-            from: try changes.from.map { try sources.path($0, flag: "--from") }, isList: false,
+            from: try changes.from.map { try sources.path($0, flag: "--from") }, column: changes.urlColumn,
+            isList: false,
             isPersistent: true, inMemoryCountMax: Self.storedSeedsMax)
         changes.plan.takeSeeds(of: list)
         try changes.plan.checkResumingList(before.plan)
@@ -249,8 +250,9 @@ package struct CrawlJobCompiler: JobCompiler {
         var changed = earlier
         changed.plan = try Stored(job).encoded()
         let seedNames = seedFiles.map(\.fileName)
-        let merged = Set((before.plan.seedFiles ?? []).map(\.fileName)).subtracting(seedNames)
-        changed.files = earlier.files.filter { !merged.contains($0) }
+        let replaced = Set((before.plan.seedFiles ?? []).map(\.fileName) + before.plan.watchedPaths)
+            .subtracting(seedNames + job.plan.watchedPaths)
+        changed.files = earlier.files.filter { !replaced.contains($0) }
             .adding(seedNames + changes.plan.watchedPaths)
         if hasSeeds { changed.seedRevision = (earlier.seedRevision ?? 0) + 1 }
         return changed

@@ -41,7 +41,8 @@ extension CrawlCommand {
         plan = job.plan
         if let filePlan { plan = plan.merged(over: filePlan) }
         spiderOptions.apply(to: &plan)
-        return CrawlJob(plan: plan, urls: urls, from: seeds.from, maxTime: scope.maxTime)
+        return CrawlJob(
+            plan: plan, urls: urls, from: seeds.from, urlColumn: seeds.urlColumn, maxTime: scope.maxTime)
     }
 
     /// The plan of that job on this machine, with the first seeds of its lists.

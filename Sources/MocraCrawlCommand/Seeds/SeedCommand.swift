@@ -23,6 +23,8 @@ package struct SeedCommand: AsyncParsableCommand {
         help: ArgumentHelp(
             "Seed list, as for mocra crawl, or - for standard input. Repeatable.", valueName: "file"))
     var from: [String] = []
+    @Option(help: ArgumentHelp("The list's column with the URLs, as for mocra crawl.", valueName: "name"))
+    var urlColumn: String?
     @Option(
         help: ArgumentHelp(
             "Crawl state directory (default: the only crawl in .mocra).", valueName: "directory"))
@@ -50,7 +52,7 @@ package struct SeedCommand: AsyncParsableCommand {
         if let runID {
             guard !urls.isEmpty || !from.isEmpty else { throw Self.noSeeds }
             return try await JobSubmission.add(
-                CrawlJob(urls: urls, from: from), to: runID, api: api, keyFile: keyFile)
+                CrawlJob(urls: urls, from: from, urlColumn: urlColumn), to: runID, api: api, keyFile: keyFile)
         }
         let path = try StatePath.find(state)
         do {
@@ -107,7 +109,7 @@ package struct SeedCommand: AsyncParsableCommand {
     }
 
     private func store(in path: String) throws -> (addition: SeedInbox.Addition, count: Int) {
-        var list = try StartList(urls: urls, from: from, isList: false, isPersistent: true)
+        var list = try StartList(urls: urls, from: from, column: urlColumn, isList: false, isPersistent: true)
         guard !list.seeds.isEmpty else { throw Self.noSeeds }
         let stored = try SeedInbox(state: path).add { writer in
             for seed in list.seeds { try writer.append(seed) }

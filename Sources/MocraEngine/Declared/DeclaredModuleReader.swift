@@ -246,7 +246,8 @@ struct DeclaredModuleReader {
                 let sitemap = source.url("sitemap")
                 if let sitemap { builder.starts.sitemaps.append(sitemap) }
                 let list = source.text("from")
-                if let list { problems += addSeeds(inFile: list, to: builder, source) }
+                let column = source.text("url_column")
+                if let list { problems += addSeeds(inFile: list, column: column, to: builder, source) }
                 source.finish()
                 if sitemap == nil, list == nil {
                     source.fault("", "accepted: { sitemap = URL }, { from = FILE }")
@@ -268,14 +269,16 @@ struct DeclaredModuleReader {
     }
 
     /// Returns the list's invalid rows.
-    private func addSeeds(inFile name: String, to builder: DeclaredStartsBuilder, _ table: TableReader)
+    private func addSeeds(
+        inFile name: String, column: String?, to builder: DeclaredStartsBuilder, _ table: TableReader
+    )
         -> [String]
     {
         let path = URL(fileURLWithPath: name, relativeTo: URL(fileURLWithPath: file.name)).path
         do {
             let file = try RemoteFiles.openList(at: name, orPath: path, bytesMax: SeedList.bytesMax)
             builder.starts.files.append(path)
-            return try builder.add(file, named: name)
+            return try builder.add(file, named: name, column: column)
         } catch {
             table.fault("from", "\(error)")
             return []

@@ -61,14 +61,16 @@ final class DeclaredStartsBuilder {
     /// Adds the seeds of a list, and returns its invalid rows.
     ///
     /// Errors: `TextFileError`.
-    func add(_ file: FileBytes, named name: String) throws -> [String] {
-        var reader = try SeedReader(try TextReader(list: file, bytesMax: SeedList.bytesMax))
+    func add(_ file: FileBytes, named name: String, column: String?) throws -> [String] {
+        var reader = try SeedReader(try TextReader(list: file, bytesMax: SeedList.bytesMax), column: column)
         if starts.inputs == nil {
             while let seed = try reader.next() { try add(seed) }
         } else {
             while let input = try reader.nextInput() { try add(input) }
         }
-        starts.warnings += reader.warnings.map { "\(name): \($0)" }
+        starts.warnings += reader.warnings.map {
+            "\(name): " + $0.replacing("--url-column", with: "url_column")
+        }
         return reader.problems.map { "\(name), \($0)" }
     }
 

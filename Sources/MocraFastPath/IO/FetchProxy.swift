@@ -43,12 +43,13 @@ public struct FetchProxy: Sendable, Hashable {
     private static let defaultPort: UInt16 = 1080
 
     /// Parses `[http|socks5|socks5h://][user[:password]@]host[:port]`. The scheme defaults to http and the
-    /// port to 1080. The user name and password are percent-decoded.
+    /// port to 1080. The user name and password are percent-decoded. Also parses `host:port:user:password`,
+    /// as vendors list their proxies, which is not percent-encoded.
     /// - Errors: `.config`. The message never includes the password.
     public init(_ url: String, isTrusted: Bool = false) throws(FetchError) {
         var rest = url[...]
         var kind = Kind.http
-        if let border = Self.range(of: "://", in: url) {
+        if Self.vendorParts(of: rest) == nil, let border = Self.range(of: "://", in: url) {
             let scheme = url[..<border.lowerBound].lowercased()
             guard let known = scheme == "socks" ? .socks5 : Kind(rawValue: scheme) else {
                 throw .configuration("a proxy's URL begins with http://, socks5:// or socks5h://")
@@ -57,8 +58,13 @@ public struct FetchProxy: Sendable, Hashable {
             rest = url[border.upperBound...]
         }
         var credentials: (String, String)?
-        if let at = rest.lastIndex(of: "@") {
-            credentials = try Self.credentials(rest[..<at], kind)
+        if let (place, name, password) = Self.vendorParts(of: rest) {
+            credentials = try Self.credentials(String(name), String(password), kind)
+            rest = place
+        } else if let at = rest.lastIndex(of: "@") {
+            let colon = rest[..<at].firstIndex(of: ":") ?? at
+            credentials = try Self.credentials(
+                Self.decoded(rest[..<colon]), Self.decoded(rest[colon..<at].dropFirst()), kind)
             rest = rest[rest.index(after: at)...]
         }
         if let slash = rest.firstIndex(where: { "/\\?#".contains($0) }) {
@@ -91,11 +97,20 @@ public struct FetchProxy: Sendable, Hashable {
         return nil
     }
 
-    private static func credentials(_ part: Substring, _ kind: Kind) throws(FetchError) -> (String, String) {
-        let colon = part.firstIndex(of: ":")
-        let encodedName = part[..<(colon ?? part.endIndex)]
-        let encodedPassword = colon.map { part[part.index(after: $0)...] } ?? ""
-        guard let name = decoded(encodedName), let password = decoded(encodedPassword),
+    /// Splits `host:port:user:password`. Nil for any other form.
+    private static func vendorParts(of text: Substring) -> (Substring, Substring, Substring)? {
+        let hostEnd = text.firstIndex(of: text.first == "[" ? "]" : ":") ?? text.endIndex
+        let parts = text[hostEnd...].split(separator: ":", maxSplits: 3, omittingEmptySubsequences: false)
+        guard parts.count == 4, UInt16(parts[1]) != nil, !text[..<hostEnd].contains("@") else { return nil }
+        // `user:1234:x@host:8080` has a password with a colon. A host has a dot, and a user name rarely.
+        let mayBeURL = text.contains("@") && names(port: text) && !text[..<hostEnd].contains(".")
+        return mayBeURL ? nil : (text[..<parts[1].endIndex], parts[2], parts[3])
+    }
+
+    private static func credentials(_ name: String?, _ password: String?, _ kind: Kind) throws(FetchError)
+        -> (String, String)
+    {
+        guard let name, let password,
             name.utf8.count <= fieldBytesMax, password.utf8.count <= fieldBytesMax, !name.isEmpty
         else {
             throw .configuration(
@@ -133,7 +148,8 @@ public struct FetchProxy: Sendable, Hashable {
         } catch {
             // The parser's error would quote the text, which may contain a misplaced password.
             throw .configuration(
-                "the proxy has no valid host and port: expected [user:password@]host:port")
+                "the proxy has no valid host and port: expected [user:password@]host:port, or"
+                    + " host:port:user:password")
         }
     }
 

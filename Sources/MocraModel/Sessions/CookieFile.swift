@@ -14,8 +14,8 @@ public struct CookieFileError: Error, Sendable, Equatable, CustomStringConvertib
 /// Reads and writes cookies.txt.
 ///
 /// Each line has seven tab-separated fields: domain, include-subdomains flag, path, Secure flag, expiry
-/// (seconds since 1970, or 0 for a session cookie), name and value. Lines that start with `#` are comments,
-/// unless they start with `#HttpOnly_`.
+/// (seconds since 1970, or 0 for a session cookie), name and value. Some exporters leave out a session
+/// cookie's expiry. Lines that start with `#` are comments, unless they start with `#HttpOnly_`.
 public enum CookieFile {
     private static let httpOnly = "#HttpOnly_"
 
@@ -35,8 +35,8 @@ public enum CookieFile {
         let text = line.text.drop(while: \.isWhitespace)
         let isHTTPOnly = text.hasPrefix(httpOnly)
         guard isHTTPOnly || !line.isBlankOrComment else { return nil }
-        guard !line.hasGuessedEncoding else {
-            throw CookieFileError(line: line.number, reason: "the cookie is not valid UTF-8")
+        guard line.isUnicode else {
+            throw CookieFileError(line: line.number, reason: TextFile.encodingProblem)
         }
         guard let fields = fields(text.dropFirst(isHTTPOnly ? httpOnly.count : 0)) else {
             throw CookieFileError(
@@ -60,7 +60,18 @@ public enum CookieFile {
         if fields.count == 1 {
             // Editors and terminals turn tabs into spaces. An empty field would shift the others.
             fields = line.split(separator: " ", maxSplits: 6)
-            guard fields.count > 5, Double(fields[4]) != nil else { return nil }
+            guard fields.count > 5 else { return nil }
+            if Double(fields[4]) == nil {
+                guard ["TRUE", "FALSE"].contains(fields[3].uppercased()), fields.count == 6 else {
+                    return nil
+                }
+            }
+        }
+        // In a short line, a fifth field that is no time is the name.
+        if fields.count == 5 || fields.count == 6, case let fifth = fields[4].trimmed, !fifth.isEmpty,
+            Double(fifth)?.isFinite != true
+        {
+            fields.insert("", at: 4)
         }
         if fields.count == 6 { fields.append("") }
         let isPadding = { (character: Character) in character == " " || character == "\t" }

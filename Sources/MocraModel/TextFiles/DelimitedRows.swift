@@ -7,8 +7,21 @@ struct DelimitedRows: Sequence, IteratorProtocol {
         let line: TextFile.Line
         /// Unquoted and trimmed.
         var cells: [String] = []
+        /// False if one of its lines is not.
+        var isUnicode: Bool
     }
 
+    /// What a table's complete rows have in common.
+    struct Shape {
+        let headerLine: Int
+        let width: Int
+        let urlColumn: Int
+        /// Whether a space follows the delimiter in front of the URL.
+        let isPadded: Bool
+    }
+
+    /// The rest of a wider row is dropped. Such a row is too long for an input anyway.
+    private static let cellsMax: Int = 8_192
     private static let quote = UInt8(ascii: "\"")
     private static let spreadsheetErrors: Set<String> = [
         "#N/A", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "#NULL!", "#NUM!", "#ERROR!",
@@ -16,6 +29,8 @@ struct DelimitedRows: Sequence, IteratorProtocol {
 
     var lines: LineCursor
     let delimiter: UInt8?
+    /// Nil until the layout is known.
+    var shape: Shape?
     /// Whether the text ended within a quoted cell of the last row.
     var endedInQuotes: Bool = false
 
@@ -29,19 +44,58 @@ struct DelimitedRows: Sequence, IteratorProtocol {
     /// Consumes one row. Nil if it is empty or a comment.
     mutating func popRow() -> Row? {
         endedInQuotes = false
-        guard let line = lines.popFirst(), !line.isBlankOrComment || isDataDespiteHash(line.text) else {
-            return nil
-        }
-        var row = Row(line: line)
+        guard let line = lines.popFirst() else { return nil }
+        if !line.isBlankOrComment || isDataDespiteHash(line.text) { return row(from: line) }
+        guard let shape, line.number > shape.headerLine else { return nil }
+        var trial = self
+        guard let row = trial.row(from: line), isComplete(row, shape) else { return nil }
+        self = trial
+        return row
+    }
+
+    /// Whether the row has a space between a delimiter and this cell, as prose has after a comma.
+    static func isPadded(_ cell: String, in row: Row, delimiter: UInt8) -> Bool {
+        row.line.text.contains(String(Unicode.Scalar(delimiter)) + " " + cell)
+    }
+
+    private mutating func row(from line: TextFile.Line) -> Row? {
+        var row = Row(line: line, isUnicode: line.isUnicode)
         var rest = (delimiter == nil && !line.isBlankOrComment ? line.withoutComment : line.text[...]).utf8
         repeat {
-            let cell = quotedCell(&rest) ?? plainCell(&rest)
+            let cell = quotedCell(&rest, in: &row) ?? plainCell(&rest)
             row.cells.append(String(cell[...].trimmed))
-        } while rest.popFirst() != nil
+        } while rest.popFirst() != nil && row.cells.count < Self.cellsMax
         return row.cells.contains { !$0.isEmpty } ? row : nil
     }
 
-    /// A table row can start with `#1` or `#N/A`. It is a comment if a space or a URL follows the `#`.
+    /// Whether a line that starts with `#` has all columns and a URL. A URL after the `#` is commented out.
+    private func isComplete(_ row: Row, _ shape: Shape) -> Bool {
+        guard let delimiter, row.cells.count == shape.width, shape.urlColumn < shape.width else {
+            return false
+        }
+        let url = row.cells[shape.urlColumn]
+        return SeedList.looksLikeURL(url) && !SeedList.looksLikeURL(String(row.cells[0].dropFirst().trimmed))
+            && (shape.isPadded || !Self.isPadded(url, in: row, delimiter: delimiter))
+    }
+
+    /// Whether a line that a quote would join to `first` is a row of its own. Writers of commas and
+    /// semicolons quote properly, so there a valid cell wins.
+    private func isOwnRow(_ line: TextFile.Line, after first: TextFile.Line) -> Bool {
+        guard let delimiter, delimiter == 0x09 || delimiter == UInt8(ascii: "|"),
+            line.text.utf8.contains(delimiter)
+        else { return false }
+        let cells = [first, line].map {
+            $0.text.utf8.split(
+                separator: delimiter, maxSplits: Self.cellsMax, omittingEmptySubsequences: false)
+        }
+        guard cells[0].count == cells[1].count else { return false }
+        let isURL = { (cell: Substring.UTF8View) in SeedList.looksLikeURL(String(Substring(cell).trimmed)) }
+        // A line that closes the quote may have the later cells of a real row.
+        let mayClose = line.text.utf8.contains(Self.quote)
+        return zip(cells[0], cells[1]).contains { isURL($1) && (!mayClose || isURL($0)) }
+    }
+
+    /// A table row can start with `#1` or `#N/A`. A space or a URL after the `#` suggests a comment.
     private func isDataDespiteHash(_ text: String) -> Bool {
         if Self.spreadsheetErrors.contains(text) { return true }
         guard let delimiter, text.first == "#", let end = text.utf8.firstIndex(of: delimiter) else {
@@ -58,16 +112,19 @@ struct DelimitedRows: Sequence, IteratorProtocol {
     }
 
     /// Consumes nothing unless the quote is properly closed, so that a stray quote cannot swallow later rows.
-    private mutating func quotedCell(_ rest: inout Substring.UTF8View) -> String? {
+    private mutating func quotedCell(_ rest: inout Substring.UTF8View, in row: inout Row) -> String? {
         var (input, following) = (rest.drop { $0 == 0x20 }, lines)
         guard input.popFirst() == Self.quote else { return nil }
         var cell: [UInt8] = []
+        var isUnicode = row.isUnicode
         while true {
             guard let byte = input.popFirst() else {
                 guard let line = following.popFirst() else {
                     endedInQuotes = true
                     return nil
                 }
+                if isOwnRow(line, after: row.line) { return nil }
+                isUnicode = isUnicode && line.isUnicode
                 cell.append(0x0A)
                 input = line.text[...].utf8
                 continue
@@ -81,6 +138,7 @@ struct DelimitedRows: Sequence, IteratorProtocol {
         input = input.drop { $0 == 0x20 }
         guard input.isEmpty || input.first == delimiter else { return nil }
         (rest, lines) = (input, following)
+        row.isUnicode = isUnicode
         return String(decoding: cell, as: UTF8.self)
     }
 }

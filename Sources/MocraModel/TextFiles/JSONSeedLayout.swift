@@ -10,6 +10,10 @@ struct JSONSeedLayout {
     /// Describes a guess that the user should check.
     private(set) var warning: String?
     let hasURLs: Bool
+    /// The members that have a URL in some sampled entry.
+    private var candidates: [Path] = []
+    /// Whether the user has named `path`.
+    private var isChosen: Bool = false
     /// The usual name is the default, since the sampled entries may all lack a rank.
     private var rankPath: Path = ["rank"]
 
@@ -37,10 +41,13 @@ struct JSONSeedLayout {
             )
         }
         path = paths.min { rank($0) < rank($1) }
-        if let path, paths.count > 1, path.last?.lowercased() != "url" {
-            let name = HumanText.printable(path.joined(separator: "."))
-            warning = "several members contain URLs; using \(name) (name another url to use it)"
+        candidates = paths
+        // Beside a member that is named url, a domain or a name with a dot is no serious candidate.
+        let serious = paths.filter { other in
+            other == path || path?.last?.lowercased() != "url"
+                || sample.contains { Self.value(at: other, in: $0)?.text.contains("://") == true }
         }
+        warning = path.flatMap { SeedLayout.notice(using: Self.name(of: $0), among: serious.map(Self.name)) }
         if let name = names.first(where: RankReader.isRankName) {
             rankPath = [name]
         } else if path == ["2"], names.count == 2,
@@ -49,6 +56,21 @@ struct JSONSeedLayout {
             rankPath = ["1"]
         }
     }
+
+    /// As `SeedLayout.choose`. A member of an inner object is named like `metadata.url`.
+    mutating func choose(_ name: String) -> String? {
+        let all: [Path] = names.map { [$0] } + candidates.filter { $0.count > 1 }
+        guard
+            let chosen = all.first(where: { Self.name(of: $0) == name })
+                ?? all.first(where: { Self.name(of: $0).lowercased() == name.lowercased() })
+        else { return SeedLayout.problem(choosing: name, among: all.map(Self.name)) }
+        path = chosen
+        warning = nil
+        isChosen = true
+        return nil
+    }
+
+    private static func name(of path: Path) -> String { path.joined(separator: ".") }
 
     func rank(in entry: JSONNode) -> JSONNode? { Self.value(at: rankPath, in: entry) }
 
@@ -66,7 +88,7 @@ struct JSONSeedLayout {
     /// The path of the URL in an entry that has no member at `path`, or nil. If the list has a `path`, only a
     /// name such as `url` or `link` qualifies, so that a logo or feed is not taken for the page.
     private func otherPath(in entry: JSONNode) -> Path? {
-        guard let other = JSONSeedLayout([entry]).path else { return nil }
+        guard !isChosen, let other = JSONSeedLayout([entry]).path else { return nil }
         return path == nil || Self.isURLName(other[other.count - 1]) ? other : nil
     }
 

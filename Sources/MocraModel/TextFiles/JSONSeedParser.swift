@@ -15,19 +15,19 @@ struct JSONSeedParser: SeedRows {
     /// Longer members are left out of an input, whose row has a limit.
     private static let cellBytesMax: Int = 2 << 10
 
+    private(set) var columnProblem: String?
     private var entries: JSONEntries
     private var layout: JSONSeedLayout = JSONSeedLayout([])
     /// The rest of a list that an object contains.
     private var listed: ArraySlice<JSONNode> = []
     private var number: Int = 0
     private var invalidRows: RowProblems = RowProblems()
-    private var guessedLine: Int?
     private var longMember: String?
     private var unreadList: String?
     private var ranks: RankReader = RankReader()
 
     /// - Parameter text: The start of the list, which decides its layout.
-    init(_ text: [UInt8], isLast: Bool) {
+    init(_ text: [UInt8], isLast: Bool, column: String?) {
         entries = JSONEntries(text, isLast: isLast)
         var (trial, sample) = (self, [JSONNode]())
         for _ in 0..<Self.sampleRows {
@@ -35,6 +35,7 @@ struct JSONSeedParser: SeedRows {
             if case .success(let value) = row.value { sample.append(value) }
         }
         layout = JSONSeedLayout(sample)
+        if let column, !sample.isEmpty { columnProblem = layout.choose(column) }
         if sample.count == 1 { unreadList = JSONSeedLayout.unreadList(in: sample[0]) }
     }
 
@@ -53,9 +54,7 @@ struct JSONSeedParser: SeedRows {
             "the entry has a URL of its own, so those in \(HumanText.printable(name)) are not read;"
                 + " to use them, make that array the whole file"
         }
-        let all: [String?] = [
-            layout.warning, guessedLine.map(RowProblems.guessedEncoding), long, unread, ranks.warning,
-        ]
+        let all: [String?] = [layout.warning, long, unread, ranks.warning]
         return all.compactMap(\.self)
     }
 
@@ -133,13 +132,10 @@ struct JSONSeedParser: SeedRows {
 
     private mutating func parse(_ entry: JSONEntries.Entry) throws(SeedList.InvalidURL) -> JSONNode {
         if let problem = entry.problem { throw SeedList.InvalidURL(message: problem) }
-        var text = String(validating: entry.bytes, as: UTF8.self)
-        if text == nil {
-            let legacy = Array(entry.bytes)
-            text = String(decoding: TextDecoder.decode(legacy.span, from: .windows1252), as: UTF8.self)
-            guessedLine = guessedLine ?? entry.line ?? number + 1
+        guard let text = String(validating: entry.bytes, as: UTF8.self) else {
+            throw SeedList.InvalidURL(message: TextFile.encodingProblem)
         }
-        guard let document = try? JSONDocument(text ?? "") else {
+        guard let document = try? JSONDocument(text) else {
             throw SeedList.InvalidURL(message: "the text is not valid JSON")
         }
         return document.root

@@ -1,5 +1,3 @@
-import MocraFastPath
-
 /// A position in decoded text, which it splits at LF, CRLF and CR. Copy it to look ahead.
 struct LineCursor {
     private(set) var bytes: [UInt8]
@@ -40,11 +38,8 @@ struct LineCursor {
     mutating func popFirst() -> TextFile.Line? {
         let number = number
         guard let line = popBytes() else { return nil }
-        if let text = String(validating: line, as: UTF8.self) {
-            return TextFile.Line(number: number, text: text)
-        }
-        let legacy = Array(line)
-        let text = String(decoding: TextDecoder.decode(legacy.span, from: .windows1252), as: UTF8.self)
-        return TextFile.Line(number: number, text: text, hasGuessedEncoding: true)
+        let text = String(validating: line, as: UTF8.self)
+        return TextFile.Line(
+            number: number, text: text ?? String(decoding: line, as: UTF8.self), isUnicode: text != nil)
     }
 }

@@ -26,10 +26,10 @@ struct LineDecoder {
     mutating func decode(_ chunk: [UInt8], isLast: Bool) throws(TextFileError) -> [UInt8] {
         let decoded = transcode(chunk, isLast: isLast)
         guard !Self.has(0, in: decoded) else {
-            let remedy =
-                head == nil
-                ? "decompress the file or export it as plain text" : "decompress it, or export it as CSV"
-            throw TextFileError(path: name, reason: "not UTF-8 or UTF-16 text; \(remedy)")
+            let other = head == nil ? "" : ", or export a spreadsheet as CSV"
+            throw TextFileError(
+                path: name,
+                reason: "not UTF-8, or UTF-16 with a byte order mark; save it as UTF-8 text\(other)")
         }
         if let count = head?.count { head? += decoded.prefix(1_024 - count) }
         // A final CR may be half of a CRLF, so it ends its line only with the next chunk.
@@ -84,16 +84,8 @@ struct LineDecoder {
     }
 
     private static func detect(_ bytes: [UInt8]) -> CharacterEncoding {
-        // Without a byte order mark, ASCII in UTF-16 shows as a NUL in every other byte.
-        let zeros = bytes.prefix(4).map { $0 == 0 }
         // UTF-32 stays undecoded, and is refused for its NULs.
         if bytes.starts(with: [0xFF, 0xFE, 0, 0]) { return .utf8 }
-        if bytes.starts(with: [0xFF, 0xFE]) || zeros == [false, true, false, true] {
-            return .utf16LittleEndian
-        }
-        if bytes.starts(with: [0xFE, 0xFF]) || zeros == [true, false, true, false] {
-            return .utf16BigEndian
-        }
-        return .utf8
+        return CharacterEncoding.byteOrderMark(of: bytes.span)?.encoding ?? .utf8
     }
 }

@@ -33,10 +33,15 @@ package struct ListInput: Sendable, Equatable {
     package init(
         _ text: String, line: Int, columns: [(name: String, cell: String)]? = nil, problem: String? = nil
     ) {
-        var (text, columns) = (text, columns.map(Self.json) ?? "")
+        // Encoding only makes a row longer, so one that is too long already is not encoded.
+        let rawBytes = (columns ?? []).reduce(text.utf8.count) {
+            $0 + $1.name.utf8.count + $1.cell.utf8.count
+        }
+        var text = rawBytes > Self.bytesMax ? String(decoding: text.utf8.prefix(2_048), as: UTF8.self) : text
+        var columns = rawBytes > Self.bytesMax ? "" : columns.map(Self.json) ?? ""
         var parsed = Result { () throws(SeedList.InvalidURL) in try SeedList.url(inCell: text) }
         let length = max(Self.json(text).utf8.count, (try? parsed.get())?.href.utf8.count ?? 0)
-        if length + columns.utf8.count > Self.bytesMax {
+        if max(rawBytes, length + columns.utf8.count) > Self.bytesMax {
             parsed = .failure(.init(message: "the row is longer than \(HumanText.bytes(Self.bytesMax))"))
             (text, columns) = (String(decoding: text.utf8.prefix(2_048), as: UTF8.self), "")
         }

@@ -14,7 +14,7 @@ package final class PipedInputs: @unchecked Sendable {
         package var line: Int = 0
         /// Why the rest cannot be read.
         package var failure: TextFileError?
-        /// Guesses about the encoding or layout.
+        /// Guesses about the layout, and the like.
         package var warnings: [String] = []
     }
 
@@ -36,9 +36,11 @@ package final class PipedInputs: @unchecked Sendable {
     package init() {}
 
     /// Waits until a row with a URL has come, or the pipe has ended.
-    package init(_ text: TextReader) throws(TextFileError) {
+    package init(_ text: TextReader, column: String? = nil) throws(TextFileError) {
         var sample: [UInt8] = []
-        func parser() -> any SeedRows { SeedFormat.parser(for: sample, name: "", isLast: text.isAtEnd) }
+        func parser() -> any SeedRows {
+            SeedFormat.parser(for: sample, name: "", isLast: text.isAtEnd, column: column)
+        }
         var checkAt: LoopInstant?
         while !text.isAtEnd, sample.count < Self.sampleBytes {
             sample += try text.readAvailable(waitMs: Self.waitMs) ?? []
@@ -47,7 +49,9 @@ package final class PipedInputs: @unchecked Sendable {
             checkAt = LoopInstant.now().advanced(byMs: Self.waitMs)
         }
         try SeedFormat.check(sample, path: text.path)
-        source = (text, parser())
+        let rows = parser()
+        if let problem = rows.columnProblem { throw TextFileError(path: text.path, reason: problem) }
+        source = (text, rows)
     }
 
     package var progress: Progress { state.withLock { $0 } }

@@ -5,6 +5,8 @@ struct SeedLayout {
     /// Nil for one URL per line.
     let delimiter: UInt8?
     private(set) var column = 0
+    /// Whether the user has named `column`.
+    private(set) var isChosen: Bool = false
     private(set) var rankColumn: Int?
     /// Whether the column has host names with their labels reversed, as Common Crawl's rankings do.
     private(set) var isReversed: Bool = false
@@ -13,6 +15,8 @@ struct SeedLayout {
     private(set) var header: [String] = []
     /// Describes a guess that the user should check.
     private(set) var warning: String?
+    /// Names the columns if several have URLs, and the user has chosen none.
+    private(set) var columnNotice: String?
 
     /// Sampled rows that contain a URL.
     private let data: [DelimitedRows.Row]
@@ -134,17 +138,70 @@ struct SeedLayout {
         }.sorted(by: <)
         guard let best = ranked.first else { return }
         column = best.2
-        if let named = ranked.first(where: { $0.2 < header.count && header[$0.2].lowercased() == "url" }) {
-            column = named.2
-        } else if data.contains(where: { $0.cells.count(where: SeedList.looksLikeURL) > 1 }) {
-            warning = "several columns contain URLs; using column \(column + 1) (name another url to use it)"
+        let named = ranked.first { $0.2 < header.count && header[$0.2].lowercased() == "url" }
+        if let named { column = named.2 }
+        // Beside a column that is named url, a domain or a name with a dot is no serious candidate.
+        let isCandidate = { (cell: String) in
+            SeedList.looksLikeURL(cell) && (named == nil || cell.contains("://"))
         }
+        let others = data.filter { column < $0.cells.count && SeedList.looksLikeURL($0.cells[column]) }
+            .flatMap { row in row.cells.indices.filter { isCandidate(row.cells[$0]) } }
+        columnNotice = Self.notice(
+            using: name(ofColumn: column), among: Set(others).union([column]).sorted().map(name(ofColumn:)))
+    }
+
+    /// Nil if there is no other choice.
+    static func notice(using chosen: String, among names: [String]) -> String? {
+        guard names.count > 1 else { return nil }
+        return "several columns contain URLs (\(listed(names))); using \(HumanText.printable(chosen)):"
+            + " choose another with --url-column"
+    }
+
+    static func problem(choosing name: String, among names: [String]) -> String {
+        "it has no column \(HumanText.printable(name))"
+            + (names.isEmpty ? "" : "; its columns are \(listed(names))")
+    }
+
+    private static func listed(_ names: [String]) -> String {
+        names.prefix(20).map { HumanText.printable($0, charactersMax: 40) }.joined(separator: ", ")
+            + (names.count > 20 ? ", …" : "")
+    }
+
+    /// Takes the column that the user has named or numbered. Returns why that is impossible, or nil.
+    mutating func choose(_ name: String) -> String? {
+        let names: [String] = (0..<width).map(self.name(ofColumn:))
+        guard
+            let index = names.firstIndex(of: name) ?? names.firstIndex(where: {
+                $0.lowercased() == name.lowercased()
+            })
+                ?? Int(name).flatMap({ (1..<width + 1).contains($0) ? $0 - 1 : nil })
+        else { return width == 0 ? nil : Self.problem(choosing: name, among: names) }
+        isReversed = Self.namesReversedHosts(names[index])
+        column = index
+        columnNotice = nil
+        isChosen = true
+        return nil
+    }
+
+    var shape: DelimitedRows.Shape? {
+        guard let delimiter, let row = data.first(where: { column < $0.cells.count }) else { return nil }
+        return DelimitedRows.Shape(
+            headerLine: headerLine, width: width, urlColumn: column,
+            isPadded: DelimitedRows.isPadded(row.cells[column], in: row, delimiter: delimiter))
+    }
+
+    private var width: Int { header.isEmpty ? data.map(\.cells.count).max() ?? 0 : header.count }
+
+    private func name(ofColumn index: Int) -> String {
+        index < header.count && !header[index].isEmpty ? header[index] : "\(index + 1)"
     }
 
     var hasURLs: Bool { !data.isEmpty }
 
     /// Whether the header might as well be a row without a URL.
-    var isHeaderDoubtful: Bool { column >= header.count || Self.rank(ofName: header[column]) == .unrelated }
+    var isHeaderDoubtful: Bool {
+        !isChosen && (column >= header.count || Self.rank(ofName: header[column]) == .unrelated)
+    }
 
     private var splitRows: Int { data.count { $0.cells.count > 1 } }
 

@@ -20,7 +20,7 @@ package struct SeedList: Sendable {
     package private(set) var seeds: [Seed] = []
     /// Invalid rows, as `line 3: …`.
     package let problems: [String]
-    /// Guesses about the encoding or layout.
+    /// Guesses about the layout, and the like.
     package let warnings: [String]
 
     package var urls: [WebURL] { seeds.map(\.url) }

@@ -2,21 +2,25 @@ import MocraFastPath
 
 /// Reads a seed list that has one URL per line, or is a table.
 struct SeedParser: SeedRows {
+    let columnProblem: String?
     private let layout: SeedLayout
     private var rows: DelimitedRows
     private var hasURLs = false
     private var invalidRows = RowProblems()
     private var firstWarnings: [String]
-    private var guessedLine: Int?
+    /// The first line with invalid bytes that was of use all the same.
+    private var inexactLine: Int?
     private var wideLine: Int?
     private var ranks: RankReader = RankReader()
 
     /// - Parameter text: The list's first lines, which decide its layout.
-    init(_ text: [UInt8], name: String) {
+    init(_ text: [UInt8], name: String, column: String?) {
         let lines = LineCursor(text)
-        layout = SeedLayout.detect(in: lines, name: name)
-        rows = DelimitedRows(lines: lines, delimiter: layout.delimiter)
-        firstWarnings = layout.warning.map { [$0] } ?? []
+        var layout = SeedLayout.detect(in: lines, name: name)
+        columnProblem = column.flatMap { layout.choose($0) }
+        self.layout = layout
+        rows = DelimitedRows(lines: lines, delimiter: layout.delimiter, shape: layout.shape)
+        firstWarnings = [layout.warning, layout.columnNotice].compactMap { $0 }
     }
 
     var remainingCount: Int { rows.lines.remainingCount }
@@ -30,7 +34,7 @@ struct SeedParser: SeedRows {
         if let wideLine {
             warnings.append("line \(wideLine) has more cells than the header; quote URLs that need it")
         }
-        if let guessedLine { warnings.append(RowProblems.guessedEncoding(line: guessedLine)) }
+        if let inexactLine { warnings.append("line \(inexactLine): \(TextFile.encodingProblem)") }
         if let warning = ranks.warning { warnings.append(warning) }
         return warnings
     }
@@ -47,6 +51,7 @@ struct SeedParser: SeedRows {
         guard let row = rows.popRow() else { return nil }
         guard let column = urlColumn(of: row) else {
             let (number, isHeader) = (row.line.number, row.line.number == layout.headerLine)
+            if !row.isUnicode { inexactLine = inexactLine ?? number }
             if number < layout.headerLine || isHeader && layout.isHeaderDoubtful,
                 firstWarnings.count < RowProblems.messagesMax
             {
@@ -55,11 +60,11 @@ struct SeedParser: SeedRows {
             }
             return nil
         }
-        if row.line.hasGuessedEncoding { guessedLine = guessedLine ?? row.line.number }
         let isTable = max(row.cells.count, layout.header.count) > 1
         return ListInput(
             column < row.cells.count ? layout.url(in: row.cells[column]) : "", line: row.line.number,
-            columns: isTable ? otherCells(of: row, except: column) : nil)
+            columns: isTable ? otherCells(of: row, except: column) : nil,
+            problem: row.isUnicode ? nil : TextFile.encodingProblem)
     }
 
     /// The row's cells other than the URL, with their column names. An unnamed column is named by its number,
@@ -109,7 +114,9 @@ struct SeedParser: SeedRows {
             (position, column) = (end + 1, column + 1)
         }
         guard !urlCell.isEmpty, bytes[urlCell].allSatisfy({ $0 > 0x20 && $0 < 0x7F }),
-            layout.header.isEmpty || column < layout.header.count || wideLine != nil
+            layout.header.isEmpty || column < layout.header.count || wideLine != nil,
+            column == 0 || inexactLine != nil
+                || (try? UTF8Span(validating: bytes.span.extracting(start..<position))) != nil
         else { return nil }
         return (String(decoding: bytes[urlCell], as: UTF8.self), rank, position)
     }
@@ -138,7 +145,7 @@ struct SeedParser: SeedRows {
         }
         if number < layout.headerLine, !row.line.text.contains("://") { return nil }
         let isEmpty = layout.column >= row.cells.count || row.cells[layout.column].isEmpty
-        guard isEmpty, layout.header.isEmpty else { return layout.column }
+        guard isEmpty, layout.header.isEmpty, !layout.isChosen else { return layout.column }
         // Without a header, indentation or a missing rank can shift a row's URL.
         return row.cells.firstIndex(where: SeedList.looksLikeURL) ?? layout.column
     }
@@ -150,10 +157,13 @@ struct SeedParser: SeedRows {
             column < row.cells.count ? layout.url(in: row.cells[column]) : "", row.line.number
         )
         do throws(SeedList.InvalidURL) {
-            let url = try SeedList.url(inCell: cell)
-            if row.line.hasGuessedEncoding, !cell.allSatisfy(\.isASCII) {
-                guessedLine = guessedLine ?? number
+            // A seed needs no other cell, and ASCII means the same in the encodings of spreadsheets.
+            guard row.isUnicode || cell.allSatisfy(\.isASCII) else {
+                invalidRows.add("line \(number): \(TextFile.encodingProblem)")
+                return nil
             }
+            let url = try SeedList.url(inCell: cell)
+            if !row.isUnicode { inexactLine = inexactLine ?? number }
             var seed = Seed(url, writtenAs: cell)
             if let index = layout.rankColumn, index < row.cells.count {
                 seed.rank = ranks.read(row.cells[index], at: "line \(number)")

@@ -11,20 +11,22 @@ package struct SeedReader {
     private var parser: any SeedRows
     private var hasRows: Bool = false
 
-    package init(_ text: TextReader) throws(TextFileError) {
-        try self.init(text, lookaheadBytes: Self.lookaheadBytes)
+    /// - Parameter column: The name or number of the column with the URLs. Nil finds it.
+    package init(_ text: TextReader, column: String? = nil) throws(TextFileError) {
+        try self.init(text, lookaheadBytes: Self.lookaheadBytes, column: column)
     }
 
-    init(_ text: TextReader, lookaheadBytes: Int) throws(TextFileError) {
+    init(_ text: TextReader, lookaheadBytes: Int, column: String? = nil) throws(TextFileError) {
         (self.text, self.lookaheadBytes) = (text, lookaheadBytes)
         let start = try text.read(countMin: 4 * lookaheadBytes)
         try SeedFormat.check(start, path: text.path)
-        parser = SeedFormat.parser(for: start, name: text.textName, isLast: text.isAtEnd)
+        parser = SeedFormat.parser(for: start, name: text.textName, isLast: text.isAtEnd, column: column)
+        if let problem = parser.columnProblem { throw TextFileError(path: text.path, reason: problem) }
     }
 
     /// The invalid rows so far, as `line 3: …`.
     package var problems: [String] { parser.problems }
-    /// The guesses about the encoding or layout so far.
+    /// The guesses about the layout so far, and the like.
     package var warnings: [String] { parser.warnings }
 
     /// The next URL in file order, including duplicates. Nil at the end.

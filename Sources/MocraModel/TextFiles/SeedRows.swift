@@ -6,10 +6,12 @@ protocol SeedRows {
     var sampleHasURLs: Bool { get }
     /// Whether the text ended within a quoted cell of the last row, whose quote was then read as text.
     var endedInQuotes: Bool { get }
+    /// Why the column that the user has chosen cannot be used.
+    var columnProblem: String? { get }
     /// Invalid rows, as `line 3: …`.
     var problems: [String] { get }
     var problemCount: Int { get }
-    /// Guesses about the encoding or layout.
+    /// Guesses about the layout, and the like.
     var warnings: [String] { get }
 
     /// Adds the next text of the list, as `LineDecoder` returns it.
@@ -21,11 +23,15 @@ protocol SeedRows {
 }
 
 enum SeedFormat {
-    /// - Parameter text: The start of the list, which decides its format and layout.
-    static func parser(for text: [UInt8], name: String, isLast: Bool) -> any SeedRows {
-        if XMLList.root(of: text) != nil { return XMLSeedParser(text, isLast: isLast) }
-        guard JSONEntries.isJSON(text, name: name) else { return SeedParser(text, name: name) }
-        return JSONSeedParser(text, isLast: isLast)
+    /// - Parameters:
+    ///   - text: The start of the list, which decides its format and layout.
+    ///   - column: The name or number of the column with the URLs. Nil finds it.
+    static func parser(for text: [UInt8], name: String, isLast: Bool, column: String?) -> any SeedRows {
+        if XMLList.root(of: text) != nil { return XMLSeedParser(text, isLast: isLast, column: column) }
+        guard JSONEntries.isJSON(text, name: name) else {
+            return SeedParser(text, name: name, column: column)
+        }
+        return JSONSeedParser(text, isLast: isLast, column: column)
     }
 
     /// Refuses markup that is no list of URLs, whose namespaces and attributes would pass for some.
@@ -54,9 +60,5 @@ struct RowProblems {
     mutating func add(_ message: @autoclosure () -> String) {
         count += 1
         if count <= Self.messagesMax { first.append(message()) }
-    }
-
-    static func guessedEncoding(line: Int) -> String {
-        "line \(line) is not UTF-8 and was read as Windows-1252; if that is wrong, save the file as UTF-8"
     }
 }

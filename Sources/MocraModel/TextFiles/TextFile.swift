@@ -15,16 +15,21 @@ package struct TextFileError: Error, Sendable, Equatable, CustomStringConvertibl
     package var description: String { "\(Redaction.path(path)): \(reason)" }
 }
 
-/// Text in UTF-8 or UTF-16, with or without a byte order mark, and with any line ending.
+/// Text in UTF-8, or in UTF-16 with a byte order mark, with any line ending.
 package struct TextFile: Sendable {
     package struct Line: Sendable {
         /// Starts at 1.
         package let number: Int
         package var text: String
-        /// The line is not valid UTF-8 and was decoded as Windows-1252.
-        var hasGuessedEncoding = false
+        /// False if `text` has U+FFFD in place of invalid bytes.
+        package var isUnicode: Bool = true
 
         var isBlankOrComment: Bool { text.first { !$0.isWhitespace } ?? "#" == "#" }
+
+        /// Whether a part of the text has none of the line's invalid bytes.
+        package func isExact(_ part: String) -> Bool {
+            isUnicode || !part.unicodeScalars.contains("\u{FFFD}")
+        }
 
         /// The trimmed text before any `#` that follows white space.
         package var withoutComment: Substring {
@@ -39,16 +44,21 @@ package struct TextFile: Sendable {
         }
     }
 
+    /// What is wrong with a line that is not `isUnicode`.
+    package static let encodingProblem: String = "the text is not UTF-8; save the file as UTF-8"
+
     let path: String
     /// As `LineDecoder` returns them.
     let bytes: [UInt8]
 
-    /// Reads a file or pipe.
+    /// Reads a file or pipe. Only its comments may have invalid bytes.
     package init(path: String, bytesMax: Int = 16 << 20) throws(TextFileError) {
         self.path = path
         bytes = try TextReader(path: path, bytesMax: bytesMax).read(countMin: .max)
+        if (try? UTF8Span(validating: bytes.span)) == nil { try requireUnicode(entries) }
     }
 
+    /// For text from a server, whose invalid bytes become U+FFFD.
     package init(_ bytes: [UInt8], name: String) throws(TextFileError) {
         var decoder = LineDecoder(name: name)
         path = name
@@ -78,10 +88,9 @@ package struct TextFile: Sendable {
         return rest.map(\.text).joined(separator: "\n")
     }
 
-    /// Rejects lines whose encoding was guessed, for values that must be exact.
-    package func requireUnicode(_ lines: some Sequence<Line>) throws(TextFileError) {
-        guard let line = lines.first(where: \.hasGuessedEncoding) else { return }
-        throw TextFileError(path: path, reason: "line \(line.number) is not UTF-8; save the file as UTF-8")
+    private func requireUnicode(_ lines: some Sequence<Line>) throws(TextFileError) {
+        guard let line = lines.first(where: { !$0.isUnicode }) else { return }
+        throw TextFileError(path: path, reason: "line \(line.number): \(Self.encodingProblem)")
     }
 
     /// Splits at LF, CRLF and CR. An empty line follows a final line ending.

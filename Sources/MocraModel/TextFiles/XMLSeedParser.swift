@@ -12,7 +12,12 @@ struct XMLSeedParser: SeedRows {
     /// Whether it has sitemaps or feeds, and is read as the inputs of a list.
     private var listsSitemaps: Bool = false
 
-    init(_ text: [UInt8], isLast: Bool) { append(text, isLast: isLast) }
+    let columnProblem: String?
+
+    init(_ text: [UInt8], isLast: Bool, column: String?) {
+        columnProblem = column.map { SeedLayout.problem(choosing: $0, among: []) }
+        append(text, isLast: isLast)
+    }
 
     /// It stands for the bytes of a typical entry, since the reader keeps about a megabyte ahead.
     var remainingCount: Int { locations.count * 128 }

@@ -22,7 +22,6 @@ struct PostgresDSN {
             // A one-line DSN can be followed by notes or by an unused alternative.
             if index > 0, isURI || !bare.contains("=") { continue }
             if index == 1, parsed?["host"] != nil, parameters["host"] != nil { break }
-            try file.requireUnicode([line])
             guard let parsed, !parsed.contains(where: Self.mayHoldPassword), !(isURI && Self.hasStrayAt(bare))
             else {
                 throw TextFileError(

@@ -40,8 +40,10 @@ package struct PatternList: WatchedList {
 
     /// Nil for an empty line or a comment.
     private static func pattern(in line: ArraySlice<UInt8>) throws(BlockList.Failure) -> TextPattern? {
-        let text = TextFile.lines(of: Array(line)).first.map { String($0.withoutComment) } ?? ""
+        let decoded = TextFile.lines(of: Array(line))[0]
+        let text = String(decoded.withoutComment)
         guard !text.isEmpty, !text.hasPrefix("#") else { return nil }
+        guard decoded.isExact(text) else { throw BlockList.Failure(description: TextFile.encodingProblem) }
         do throws(ExtractionError) {
             return try TextPattern(text)
         } catch {

@@ -23,6 +23,7 @@ package struct BlockList: Sendable {
         var malformed: String?
         var firstSkipped: String?
         var skippedCount = 0
+        var isUnicode = true
         func quote(_ line: ArraySlice<UInt8>, _ number: Int) -> String {
             "\(path), line \(number): \(String(decoding: line.prefix(80), as: UTF8.self).debugDescription)"
         }
@@ -39,12 +40,14 @@ package struct BlockList: Sendable {
                 case .malformed:
                     malformed = quote(line, number)
                 }
+                if malformed != nil { isUnicode = String(validating: line, as: UTF8.self) != nil }
                 return malformed == nil
             }
         } catch {
             throw Failure(description: "\(path): \(error.reason)")
         }
         if let malformed {
+            guard isUnicode else { throw Failure(description: "\(malformed): \(TextFile.encodingProblem)") }
             throw Failure(
                 description: "\(malformed) is neither a domain such as example.org, a hosts entry such as"
                     + " 0.0.0.0 example.org, nor an AdGuard or dnsmasq rule")
