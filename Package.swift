@@ -45,6 +45,13 @@ if Context.environment["MOCRA_DEBUG_INFO"] == nil {
     hotCSettings.append(.unsafeFlags(["-O2"] + fortified, .when(configuration: .debug)))
 }
 
+// The same for Swift code that visits every node of a page.
+var hotSwiftSettings = swiftSettings
+if Context.environment["MOCRA_DEBUG_INFO"] == nil {
+    // tidy: allow unsafe flags because SwiftPM accepts them, as above
+    hotSwiftSettings.append(.unsafeFlags(["-O"], .when(configuration: .debug)))
+}
+
 func systemLibrary(_ name: String, pkgConfig: String?, apt: String) -> Target {
     .systemLibrary(name: name, path: "Sources/System/\(name)", pkgConfig: pkgConfig, providers: [.apt([apt])])
 }
@@ -191,7 +198,9 @@ let package = Package(
 
         // The HTML tokenizer: bytes in, ranges out.
         .target(name: "CMocraHTML", cSettings: hotCSettings),
-        // The same for JSON.
+        // XPath 1.0 on that parser's tree.
+        .target(name: "MocraXPath", dependencies: ["CMocraHTML"], swiftSettings: hotSwiftSettings),
+        // The JSON reader, which also gives ranges.
         .target(name: "CMocraJSON", cSettings: hotCSettings),
         // A page's main content and metadata, written as text, Markdown or HTML.
         .target(name: "CMocraContent", dependencies: ["CMocraHTML", "CMocraJSON"], cSettings: hotCSettings),
@@ -220,7 +229,7 @@ let package = Package(
             name: "MocraExtraction",
             dependencies: [
                 "MocraSupport", "CMocraHTML", "CMocraJSON", "CMocraContent", "CMocraOS", "CMocraXML",
-                "CPCRE2",
+                "CPCRE2", "MocraXPath",
             ],
             swiftSettings: swiftSettings),
         .target(
