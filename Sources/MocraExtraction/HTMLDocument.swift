@@ -23,7 +23,7 @@ internal import Synchronization
     @safe private struct State {
         var search: mocra_html_search
         var baseURL: WebURL?
-        var htmlReading: HTMLReading?
+        var language: String??
         var hasJSONScript: Bool?
     }
 
@@ -192,9 +192,7 @@ internal import Synchronization
         if root == 0, known == nil { selections[selector.compiled.text] = matches }
         var nodes = matches.map { HTMLNode(document: self, number: $0.number, value: $0.value) }
         if selector.selectsCells { nodes = HTMLNode.textsAndEmptyCells(in: nodes) }
-        let found = HTMLSelection(selector: selector.description, nodes: nodes, faults: faults)
-        guard isXML else { return found }
-        return HTMLReading.retry(found, from: HTMLNode(document: self, number: root)) { $0.css(selector) }
+        return HTMLSelection(selector: selector.description, nodes: nodes, faults: faults)
     }
 
     /// The selector's matches under `root`; nil if the search or the parser hit a limit.
@@ -214,12 +212,15 @@ internal import Synchronization
         }
     }
 
-    /// An XML document parsed as HTML. Complexity: a second parse on first use.
-    var htmlReading: HTMLReading {
-        if let known = state.withLock({ $0.htmlReading }) { return known }
-        let reading = HTMLReading(unsafe HTMLDocument(Self.copy(text), url, queryEncoding, .html, faults))
-        state.withLock { $0.htmlReading = reading }
-        return reading
+    /// The language that the root element or a `meta` element declares.
+    var declaredLanguage: String? {
+        if let known = state.withLock({ $0.language }) { return known }
+        let html = css(":root").nodes.first
+        let language =
+            html?["lang"] ?? html?["xml:lang"]
+            ?? css("meta[http-equiv=content-language i]::attr(content)").nodes.last?.text
+        state.withLock { $0.language = .some(language) }
+        return language
     }
 
     /// Whether any script of the page is JSON or contains a JavaScript object or array literal.

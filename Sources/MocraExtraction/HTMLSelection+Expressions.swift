@@ -64,7 +64,7 @@ extension HTMLNode {
 
     /// With `wantsFirst`, the selection may lack all but its first node.
     package func xpath(_ expression: XPathExpression, wantsFirst: Bool) -> HTMLSelection {
-        document.xpath(expression, from: self, wantsFirst: wantsFirst && !document.isXML)
+        document.xpath(expression, from: self, wantsFirst: wantsFirst)
     }
 
     fileprivate var isDeclaredJSON: Bool { self["type"]?.contains("json") ?? false }
@@ -137,10 +137,7 @@ extension HTMLDocument {
                 tree = known
                 return try known.evaluate(expression, from: node, wantsFirst: wantsFirst)
             }
-            let selection = HTMLSelection(selector: text, nodes: found ?? [], faults: faults)
-            guard isXML else { return selection }
-            if found == nil { return htmlReading.node(for: node)?.xpath(expression) ?? selection }
-            return HTMLReading.retry(selection, from: node) { $0.xpath(expression) }
+            return HTMLSelection(selector: text, nodes: found, faults: faults)
         } catch {
             return HTMLSelection(text, error, faults)
         }

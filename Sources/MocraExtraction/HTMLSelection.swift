@@ -121,6 +121,8 @@ public struct HTMLNode: Sendable, Hashable {
     var computed: String?
     /// Whether `computed` is a number, whose point is a decimal point in every locale.
     package var isNumber = false
+    /// The element or text node that `computed` is a piece of, or 0.
+    var computedFrom: UInt32 = 0
 
     var place: Key { Key(number: number, value: value?.lowerBound) }
 
@@ -160,23 +162,41 @@ public struct HTMLNode: Sendable, Hashable {
         }
         if let own = ownText(number) { return (own, own.utf8.count) }
         var text = CollapsedText()
+        let nodes = forEachText { number in
+            let node = document.node(number)
+            if node.is_text { document.collect(node, &text) } else { text.separate() }
+        }
+        return (text.text, text.bytesRead + 8 * nodes)
+    }
+
+    /// Calls `body` with each text node of the element's text, and with each element where its start or end
+    /// separates words. Returns the number of nodes visited.
+    @discardableResult
+    @inline(__always)
+    func forEachText(_ body: (UInt32) -> Void) -> Int {
         var nodes = 0
         var at = document.node(number).first_child
         while at != 0 {
             nodes += 1
-            let node = document.node(at)
+            var node = document.node(at)
             if node.is_text {
-                document.collect(node, &text)
+                body(at)
             } else if !Self.isUnread(node) || isData(node) {
-                if Self.standsApart(node) { text.separate() }
+                if Self.standsApart(node) { body(at) }
                 if node.first_child != 0 {
                     at = node.first_child
                     continue
                 }
             }
-            at = next(behind: at, &text)
+            while true {
+                if !node.is_text, Self.standsApart(node) { body(at) }
+                if node.next != 0 || node.parent == number { break }
+                at = node.parent
+                node = document.node(at)
+            }
+            at = node.next
         }
-        return (text.text, text.bytesRead + 8 * nodes)
+        return nodes
     }
 
     /// The value of an attribute; nil where it is missing.
@@ -275,19 +295,6 @@ public struct HTMLNode: Sendable, Hashable {
         let text = document.decoded(node.content.start..<node.content.end, form)
         guard form == MOCRA_HTML_FORM_DATA, text.utf8.contains(0) else { return text }
         return text.filter { $0 != "\0" }
-    }
-
-    /// The next node after the subtree of `place`, within this element; 0 at the end. Adds a word boundary
-    /// for each block that ends on the way.
-    private func next(behind place: UInt32, _ text: inout CollapsedText) -> UInt32 {
-        var at = place
-        while at != number {
-            let node = document.node(at)
-            if !node.is_text, Self.standsApart(node) { text.separate() }
-            if node.next != 0 { return node.next }
-            at = node.parent
-        }
-        return 0
     }
 
     private static func isUnread(_ node: mocra_html_node) -> Bool {

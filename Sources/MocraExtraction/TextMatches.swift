@@ -137,6 +137,8 @@ public struct TextMatch: Sendable {
 
     let table: Table
     let index: Int
+    /// Where the searched text came from, if a selector chose it.
+    package var origin: TextOrigin?
 
     /// The whole match.
     public var text: String { self[0] ?? "" }

@@ -8,7 +8,6 @@ struct XMLVocabulary {
         var text = ""
         var bindings: [String: String] = [:]
         var unknownPrefixes: Set<String> = []
-        var assumesHTMLParser = false
     }
 
     /// The usual URIs of common prefixes, used if neither the expression nor the document binds the prefix.
@@ -30,7 +29,7 @@ struct XMLVocabulary {
     mutating func declare(_ prefix: String, _ uri: String) { declarations[prefix, default: []].insert(uri) }
 
     func resolve(_ expression: XPathExpression) -> Resolution {
-        var resolution = Resolution(assumesHTMLParser: assumesHTMLParser(expression))
+        var resolution = Resolution()
         var characters = Array(expression.description)
         for test in expression.names.tests.reversed() {
             guard let text = replacement(test, expression.source.namespaces, &resolution) else { continue }
@@ -69,27 +68,5 @@ struct XMLVocabulary {
 
     private static func nodeTest(_ spellings: [String]) -> String {
         "*[" + spellings.map { "name()='\($0)'" }.joined(separator: " or ") + "]"
-    }
-
-    /// Whether the expression relies on what an HTML parser does to XML: implied elements, an empty `link`,
-    /// literal CDATA markers, and names that are lower case and keep their prefix.
-    private func assumesHTMLParser(_ expression: XPathExpression) -> Bool {
-        let text = expression.description
-        let steps = expression.names.tests.filter { !$0.isAttribute }.map(\.name)
-        let lacks = { (name: String) in Self.spellings(of: name, in: elements).isEmpty }
-        if steps.count > 1, text.hasPrefix("/"), ["html", "body"].contains(steps[0]), lacks(steps[0]) {
-            return true
-        }
-        if steps.contains("tbody"), lacks("tbody") { return true }
-        let axes = ["following-sibling::text()", "following::text()", "following-sibling::node()"]
-        if steps.contains("link"), axes.contains(where: { text.contains($0) }) { return true }
-        return expression.names.literals.contains { literal in
-            if literal.contains("CDATA[") { return true }
-            guard text.contains("name(") else { return false }
-            let spellings =
-                Self.spellings(of: literal, in: elements) + Self.spellings(of: literal, in: attributes)
-            if spellings.isEmpty || text.contains("translate(") { return false }
-            return !spellings.contains(literal) || (literal.contains(":") && text.contains("local-name("))
-        }
     }
 }

@@ -27,16 +27,14 @@ internal import MocraFastPath
 
     deinit { unsafe mocra_xml_tree_free(tree) }
 
-    /// Nil if the document is XML and the expression makes sense only for its `HTMLReading`.
     func evaluate(_ expression: XPathExpression, from node: HTMLNode, wantsFirst: Bool)
-        throws(ExtractionError) -> [HTMLNode]?
+        throws(ExtractionError) -> [HTMLNode]
     {
         let document = node.document
         var text = expression.description
         guard !isCut else { throw .tooCostly(selector: text) }
         if document.isXML || expression.names.hasPrefixes {
             let resolution = resolve(expression, in: document)
-            if document.isXML, resolution.assumesHTMLParser { return nil }
             for (prefix, uri) in resolution.bindings { unsafe mocra_xml_bind_prefix(tree, prefix, uri) }
             text = resolution.text
         }

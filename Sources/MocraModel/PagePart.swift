@@ -21,6 +21,15 @@ package enum PagePart: Sendable {
         }
     }
 
+    /// The element or text node that `text` is taken from.
+    package var textOrigin: TextOrigin? {
+        switch self {
+        case .element(let node): node.textOrigin
+        case .match(let match): match.origin
+        case .page, .value, .text: nil
+        }
+    }
+
     /// Like `text`, but a `script` element keeps its white space.
     fileprivate var source: String {
         if case .element(let node) = self, node.isElement, node.name == "script" {
@@ -108,7 +117,11 @@ extension Response {
                         pattern, in: [Array((isChained ? part.source : part.text).utf8)], faults: facts.faults
                     )
                 }
-            return (wantsFirst ? matches.firstMatch.map { [$0] } ?? [] : Array(matches)).map(PagePart.match)
+            return (wantsFirst ? matches.firstMatch.map { [$0] } ?? [] : Array(matches)).map { match in
+                var match = match
+                match.origin = part.textOrigin
+                return .match(match)
+            }
         case (.js(let name), .page): return js(name, wantsFirst: wantsFirst).nodes.map(PagePart.value)
         case (.js(let name), _):
             var scripts = [part.source]

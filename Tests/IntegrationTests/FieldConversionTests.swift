@@ -29,7 +29,7 @@ struct FieldConversionTests {
             $5 B&B | null | conversion_failed
             $19<sup>99</sup> | 19.99
             1.299<sup>95</sup> € | 1299.95
-            <b>1</b><b>2.5</b> | 12.5 | split_number
+            <b>1</b><b>2.5</b> | null | ambiguous_value
             S/.25.5 | 25.5
             $1.2T | null | conversion_failed
             5 MEUR | null | conversion_failed

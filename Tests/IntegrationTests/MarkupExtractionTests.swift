@@ -42,21 +42,19 @@ struct MarkupExtractionTests {
             """)
     }
 
-    @Test("selectors written for an RSS feed parsed as HTML still match when it is parsed as XML")
-    func workarounds() async throws {
+    @Test("a lowercase name matches any case in XML, which is never parsed as HTML")
+    func lowercaseNames() async throws {
         try await check(
             Self.feed, step: "each = 'css:item'",
             #"""
             xpath = 'pubdate' | "today"
             xpath = './/guid/@ispermalink' | "no"
-            xpath = 'link/following-sibling::text()[1]' | "/tea"
-            xpath = 'text()[normalize-space()]' | "/tea"
-            xpath = '/html/body/rss//pubdate' | "today"
-            xpath = '*[name()="pubdate"]' | "today"
+            xpath = 'link/following-sibling::text()[1]' | null
+            xpath = '/html/body/rss//pubdate' | null
+            xpath = '*[name()="pubDate"]' | "today"
             xpath = './/*[name()="dc:creator"]' | "Ann"
-            xpath = './/*[local-name()="dc:creator"]' | "Ann"
+            xpath = './/*[local-name()="creator"]' | "Ann"
             css = 'dc\:creator' | "Ann"
-            css = 'title', match = 'CDATA\[(.*)\]\]' | "Tea <b>"
             """#)
     }
 

@@ -42,7 +42,10 @@ struct DeclaredField: Sendable {
     private struct Found {
         var value: DeclaredValue
         var match: TextMatch?
+        var origin: TextOrigin?
         var split: SplitDigits?
+        /// Whether the selector gave all the text of `origin`, which the text of `split` can then replace.
+        var isWholeText = false
     }
 
     private var valueKind: Kind? { isFile ? .url : kind == .list ? elementKind : kind }
@@ -56,7 +59,8 @@ struct DeclaredField: Sendable {
         _ problems: inout FieldProblems, _ pageValues: inout PageValues
     ) throws(DeclaredError) -> DeclaredValue? {
         if isPageLevel, let known = pageValues[name] { return known }
-        let found = try find(in: isPageLevel ? .page : part, of: page, input)
+        var found = try find(in: isPageLevel ? .page : part, of: page, input)
+        if isNumeric { Self.findSplitDigits(&found) }
         var values: [DeclaredValue?] = []
         for one in found { values.append(converted(one, page, &problems)) }
         let value = kind == .list ? list(values, found) : values.first ?? nil
@@ -80,7 +84,13 @@ struct DeclaredField: Sendable {
         -> DeclaredValue?
     {
         guard let found = narrowed(found, page) else { return nil }
-        let conversion = convert(found, page)
+        var conversion = convert(found, locale, page)
+        if conversion.problem == .ambiguous || conversion.problem == .partialMatch, locale == nil,
+            let locale = Self.locale(of: found, page)
+        {
+            let decided = convert(found, locale, page)
+            if decided.problem == nil || conversion.problem == .ambiguous { conversion = decided }
+        }
         // A list of links often includes mailto: and javascript: URLs, so its failures are not reported.
         if conversion.problem != nil, kind != .list || valueKind != .url {
             let context = found.match?.context
@@ -89,6 +99,24 @@ struct DeclaredField: Sendable {
             problems.record(conversion, of: self, text: text)
         }
         return conversion.value
+    }
+
+    /// The locale of the page's language, if the value is from its visible text.
+    private static func locale(of found: Found, _ page: borrowing Response) -> ValueLocale? {
+        guard let origin = found.origin else { return nil }
+        let header = page.headers("content-language")
+        return origin.language(fallback: header.count == 1 ? header[0] : nil).flatMap(ValueLocale.ofPage)
+    }
+
+    private static func findSplitDigits(_ found: inout [Found]) {
+        for index in found.indices {
+            guard let origin = found[index].origin else { continue }
+            // All matches of a pattern in one element share the search.
+            let isRepeated = index > 0 && found[index - 1].origin == origin
+            guard let split = isRepeated ? found[index - 1].split : SplitDigits(in: origin) else { continue }
+            found[index].split = split
+            if found[index].isWholeText { found[index].value = .text(split.text) }
+        }
     }
 
     private func find(
@@ -124,18 +152,16 @@ struct DeclaredField: Sendable {
         // A field with `match` skips this case, so its pattern sees the whole `srcset` and can pick a URL.
         case _ where valueKind == .url && match == nil:
             Found(value: Response.link(of: part).map(DeclaredValue.text) ?? .null)
-        case .element(let node) where isNumeric: numeric(node, text: part.text)
+        case .element(let node) where isNumeric:
+            if node.isNumber, match == nil, let number = Double(node.text) {
+                Found(value: .number(number))
+            } else {
+                Found(value: .text(part.text), origin: node.textOrigin, isWholeText: node.isElement)
+            }
         case .match(let match) where isNumeric && !splitsNumbers:
-            Found(value: .text(match.value), match: match)
-        default: Found(value: DeclaredValue(part))
+            Found(value: .text(match.value), match: match, origin: match.origin)
+        default: Found(value: DeclaredValue(part), origin: part.textOrigin)
         }
-    }
-
-    private func numeric(_ node: HTMLNode, text: String) -> Found {
-        if node.isNumber, match == nil, let number = Double(text) { return Found(value: .number(number)) }
-        let split = SplitDigits(in: node)
-        if valueKind == .float, let price = split?.price(in: text) { return Found(value: .text(price)) }
-        return Found(value: .text(text), split: split)
     }
 
     /// After `trim` and `match`; nil if nothing is left.
@@ -143,28 +169,26 @@ struct DeclaredField: Sendable {
         var found = found
         if case .text(let text) = found.value, isTrimmed { found.value = .text(String(text[...].trimmed)) }
         if let match {
-            let faults = page.facts.faults
-            var first = match.firstMatch(in: found.value.text, faults: faults)
-            // Version 0.1.0 left the CDATA markers in a feed's titles, and patterns strip them.
-            if first == nil, match.description.contains("CDATA"), page.document.isXML {
-                first = match.firstMatch(in: "<![CDATA[\(found.value.text)]]>", faults: faults)
+            guard let first = match.firstMatch(in: found.value.text, faults: page.facts.faults) else {
+                return nil
             }
-            guard let first else { return nil }
-            found = Found(
-                value: .text(first.value), match: isNumeric && !splitsNumbers ? first : nil,
-                split: found.split)
+            found.value = .text(first.value)
+            found.match = isNumeric && !splitsNumbers ? first : nil
         }
         // An empty value counts as missing.
         return found.value.isBlank ? nil : found
     }
 
-    private func convert(_ found: Found, _ page: borrowing Response) -> Conversion<DeclaredValue> {
+    private func convert(_ found: Found, _ locale: ValueLocale?, _ page: borrowing Response) -> Conversion<
+        DeclaredValue
+    > {
         let value = found.value
         switch valueKind {
         case nil, .list: return Conversion(value)
         case .string: return Conversion(.text(value.text))
-        case .int: return number(found).flatMap { Self.integer($0).map(DeclaredValue.integer) }
-        case .float: return number(found).flatMap { Double($0) }.flatMap { $0.isFinite ? .number($0) : nil }
+        case .int: return number(found, locale).flatMap { Self.integer($0).map(DeclaredValue.integer) }
+        case .float:
+            return number(found, locale).flatMap { Double($0) }.flatMap { $0.isFinite ? .number($0) : nil }
         case .bool: return Conversion(Self.boolean(value.text))
         // Only http and https URLs resolve.
         case .url, .file: return Conversion(resolve(value.text, page).map { .text($0.href) })
@@ -176,14 +200,13 @@ struct DeclaredField: Sendable {
         }
     }
 
-    private func number(_ found: Found) -> Conversion<String> {
+    private func number(_ found: Found, _ locale: ValueLocale?) -> Conversion<String> {
         guard case .text(let text) = found.value else { return Conversion(found.value.text) }
         let reader = NumberReader(locale: locale, wantsInteger: valueKind == .int)
-        var number = found.match.map { reader.read($0) } ?? reader.read(String(text[...].trimmed))
-        if number.problem == nil, let split = found.split, text.contains(split.joined) {
-            number.problem = .splitDigits
-        }
-        return number
+        let number = found.match.map { reader.read($0) } ?? reader.read(String(text[...].trimmed))
+        guard let value = number.value, found.split?.spoils(value, isFromText: found.isWholeText) == true
+        else { return number }
+        return Conversion(nil, .splitDigits)
     }
 
     /// Parses an integer, which may also be written as 5.0 or 5e3.

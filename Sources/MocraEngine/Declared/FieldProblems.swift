@@ -10,7 +10,7 @@ struct FieldProblems {
         var kind: DeclaredField.Kind { field.elementKind ?? field.kind ?? .string }
 
         var code: String {
-            if problem == .splitDigits { return "split_number" }
+            if problem == .splitDigits { return "ambiguous_value" }
             guard hasValue else { return problem == .ambiguous ? "ambiguous_value" : "conversion_failed" }
             return problem == .ambiguous ? "ambiguous_decimal" : "partial_number"
         }
@@ -20,7 +20,7 @@ struct FieldProblems {
             case (.ambiguous, true): "the number is ambiguous, and its point was read as a decimal point"
             case (.ambiguous, false): "the value is ambiguous and was not converted to \(kind.rawValue)"
             case (.partialMatch, true): "the pattern matched only part of what may be one number"
-            case (.splitDigits, _): "digits from adjacent elements were read as one number"
+            case (.splitDigits, _): "the digits are in adjacent elements, and may not be one number"
             default: "the value could not be converted to \(kind.rawValue)"
             }
         }
@@ -45,7 +45,7 @@ struct FieldProblems {
         guard let problem = conversion.problem else { return }
         let example = String(text.unicodeScalars.prefix(80)).debugDescription
         let entry = Entry(field: field, problem: problem, hasValue: conversion.value != nil, example: example)
-        if let index = entries.firstIndex(where: { $0.field.name == field.name && $0.code == entry.code }) {
+        if let index = entries.firstIndex(where: { $0.field.name == field.name && $0.cause == entry.cause }) {
             entries[index].count += 1
         } else {
             entries.append(entry)

@@ -5,7 +5,7 @@ package enum ConversionProblem: Sendable {
     case ambiguous
     /// A pattern matched only part of what may be one number.
     case partialMatch
-    /// Digits from adjacent elements were read as one number.
+    /// The number has digits from adjacent elements, which may not belong together.
     case splitDigits
 }
 

@@ -105,7 +105,7 @@ package struct NumberReader {
         {
             return Conversion(signed(whole))
         }
-        // Version 0.1.0 read a plain 1.234 as a decimal, and existing modules rely on that.
+        // Programs write a plain 1.234 as a decimal.
         return Conversion(isPlain ? text : nil, .ambiguous)
     }
 

@@ -1,4 +1,5 @@
 internal import Foundation
+internal import Synchronization
 
 /// How a locale writes numbers and dates, from Foundation's CLDR data.
 package struct ValueLocale: Sendable {
@@ -20,12 +21,29 @@ package struct ValueLocale: Sendable {
         return Dictionary(names.map { ($0.key, $0.value) }) { $0 == $1 ? $0 : 0 }.filter { $0.value != 0 }
     }()
 
+    private static let known = Set(Locale.availableIdentifiers.map { $0.lowercased() })
+    /// Its keys are in `known`, which bounds it.
+    private static let ofPages = Mutex<[String: ValueLocale]>([:])
+
+    /// The locale for a page's language tag, without the subtags that are unknown. Nil for a list of
+    /// languages, and for English, which templates declare whatever the text is.
+    package static func ofPage(language tag: String) -> ValueLocale? {
+        guard tag.utf8.count <= 64, !tag.contains(",") else { return nil }
+        let parts = tag.lowercased().split { $0 == "-" || $0 == "_" || $0.isWhitespace }
+        guard let language = parts.first, language != "en" else { return nil }
+        let candidates = [parts.prefix(3), parts.prefix(2), parts.prefix(1)].map { $0.joined(separator: "_") }
+        guard let name = candidates.first(where: known.contains) else { return nil }
+        if let locale = ofPages.withLock({ $0[name] }) { return locale }
+        let locale = ValueLocale(name)
+        ofPages.withLock { $0[name] = locale }
+        return locale
+    }
+
     /// Takes `de`, `pt-BR` or `en_GB.UTF-8`; nil for an unknown language or region.
     package init?(_ name: String) {
         let parts = name.prefix { $0 != "." }.split { $0 == "-" || $0 == "_" }.map { $0.lowercased() }
-        let known = Locale.availableIdentifiers.map { $0.lowercased() }
-        guard let language = parts.first, known.contains(language),
-            parts.dropFirst().allSatisfy({ part in known.contains { $0.hasSuffix("_" + part) } })
+        guard let language = parts.first, Self.known.contains(language),
+            parts.dropFirst().allSatisfy({ part in Self.known.contains { $0.hasSuffix("_" + part) } })
         else { return nil }
         let locale = Locale(identifier: parts.joined(separator: "_") + "@calendar=gregorian")
         decimalSeparator = locale.decimalSeparator == "," ? "," : "."

@@ -9,7 +9,7 @@ extension WarningCode {
         WarningCode(
             "ambiguous_value", .note,
             cause: "a value has two readings, and was not converted",
-            remedy: "set locale or format",
+            remedy: "set locale or format, or select one element of a split number",
             see: "guides/numbers-and-dates.md#conversion-warnings"),
         WarningCode(
             "content_left_out", .note,
@@ -156,11 +156,6 @@ extension WarningCode {
             cause: "the selector found nothing on any page",
             remedy: "try it with mocra shell",
             see: "guides/first-module.md#the-spider"),
-        WarningCode(
-            "split_number", .note,
-            cause: "digits from adjacent elements were read as one number",
-            remedy: "select one element, or join them with XPath",
-            see: "guides/numbers-and-dates.md#conversion-warnings"),
         WarningCode(
             "unknown_namespace_prefix", .possibleLoss,
             cause: "an XPath expression uses a prefix that the document does not declare",
