@@ -12,6 +12,7 @@ package enum Program {
     package static func run(
         _ root: any ParsableCommand.Type, sinks: [SinkType] = [], downloaders: [DownloaderType] = []
     ) async {
+        SecretArguments.hide()
         linkedTypes.withLock { $0 = (sinks, downloaders) }
         DataDirectory.defaultSettings.callback = { ConfigurationLayers(file: nil).configuration.encryption }
         ListCompression.opener.withLock {

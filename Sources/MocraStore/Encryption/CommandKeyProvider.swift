@@ -90,9 +90,11 @@ struct CommandKeyProvider: KeyProvider {
     ) throws(FileDescriptor.Failure) -> pid_t {
         let pipe = try filledPipe(input)
         defer { withExtendedLifetime(pipe) {} }
-        let variables = ProcessInfo.processInfo.environment.merging(["KMS_KEY_ID": id]) { $1 }
+        // The command may have a token, and other users can read arguments.
+        let own = ["KMS_KEY_ID": id, "MOCRA_KEY_COMMAND": command]
+        let variables = ProcessInfo.processInfo.environment.merging(own) { $1 }
         return try ProcessGroup.start(
-            ["/bin/sh", "-c", command], environment: variables.map { "\($0)=\($1)" },
+            ["/bin/sh", "-c", #"eval "$MOCRA_KEY_COMMAND""#], environment: variables.map { "\($0)=\($1)" },
             descriptors: [0: pipe.number, 1: output.number, 2: errors.number])
     }
 
