@@ -24,8 +24,8 @@ enum ReferrerPolicy: String {
     init?(named name: String) { self.init(rawValue: name[...].trimmed.lowercased()) }
 
     /// The last valid policy wins, and a page's `meta` elements come after its headers.
-    init(of response: borrowing Response, _ document: HTMLDocument?) {
-        var policy: ReferrerPolicy = Self.usual
+    init(of response: borrowing Response, _ document: HTMLDocument?, default earlier: ReferrerPolicy? = nil) {
+        var policy: ReferrerPolicy = earlier ?? Self.usual
         response.forEachHeader { name, value in
             guard name.lowercased() == "referrer-policy" else { return }
             for token in value.split(separator: ",") { policy = Self(named: String(token)) ?? policy }
@@ -41,7 +41,7 @@ enum ReferrerPolicy: String {
     }
 
     func store(in request: inout Request) {
-        if self != Self.usual { request.meta[Self.metaKey] = rawValue }
+        if self != Self(storedIn: request) { request.meta[Self.metaKey] = rawValue }
     }
 
     /// Nil for no header.
