@@ -118,6 +118,10 @@ extension EngineConfiguration {
             "download_config.bind_address", .node, .optionalText(\.download.fetch.bindAddress, lengthMax: 64),
             "Local address for outgoing connections."),
         ConfigurationKey(
+            "download_config.public_headers", .run(job: .adds, api: false, version: 9, widens: .never),
+            .texts(\.download.publicHeaders, lengthMax: 256),
+            "The names of a crawl's headers that have no secret, and so may go to every host."),
+        ConfigurationKey(
             "download_config.accept_encoding", .api, .text(\.download.fetch.acceptEncoding, lengthMax: 256),
             "Accept-Encoding header. Set it to - to omit the header."),
         ConfigurationKey(
@@ -300,6 +304,10 @@ extension EngineConfiguration {
             .run(job: .never, api: false, version: 7, widens: .extends("frontier.exclude")),
             .texts(\.frontier.excludeLists, lengthMax: 4_096),
             "Files with more patterns for frontier.exclude, one on each line. Changes apply at once."),
+        ConfigurationKey(
+            "frontier.follow_actions", .run(job: .adds, api: false, version: 9, widens: .never),
+            .texts(\.frontier.followedActions, lengthMax: 4_096, .patterns),
+            "With credentials, follow links that match one of these patterns even if they seem to act."),
         ConfigurationKey(
             "frontier.drop_parameters", .run(job: .adds, api: false, version: 7, widens: .losesEntry),
             .texts(\.frontier.droppedParameters, lengthMax: 256),

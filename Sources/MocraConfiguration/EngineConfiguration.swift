@@ -61,6 +61,8 @@ public struct DownloadConfiguration: Sendable, Equatable {
     public var maxBandwidthBytesPerS: Int?
     /// Whether WARC files keep compressed bodies as they were received, instead of decoded.
     public var archivesReceivedBodies: Bool = false
+    /// The names of a module's headers that every host may get.
+    public var publicHeaders: [String] = []
     /// Whether WARC files record each page's detected language.
     public var archivesLanguages: Bool = false
     /// A URL or address under which the crawl's operator is reached; part of the default user agent.
@@ -178,6 +180,8 @@ public struct FrontierConfiguration: Sendable, Equatable {
     package var excludeLists: [String] = []
     /// The query parameters to remove from links. A name that ends in `*` is a prefix.
     package var droppedParameters: [String] = []
+    /// Regular expressions. A link that matches one is followed even if it seems to act.
+    public var followedActions: [String] = []
     /// Whether a site crawl fetches the pages beyond its scope that it links to.
     package var takesOneHop: Bool = false
     /// Files of domains that get no request, with their subdomains. They are read again when they change.

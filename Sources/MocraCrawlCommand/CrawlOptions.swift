@@ -73,6 +73,12 @@ extension CrawlCommand {
                 "Remove these query parameters from links, such as sort,utm_*, or '*' for all. Seeds and"
                     + " redirect targets keep theirs. Repeatable.", valueName: "names"))
         var dropParam: [String] = []
+        @Option(
+            parsing: .unconditionalSingleValue,
+            help: ArgumentHelp(
+                "With credentials, follow matching links even if they seem to log out, delete or otherwise"
+                    + " act. Repeatable.", valueName: "regex"))
+        var followActions: [String] = []
         @Flag(
             help: """
                 Also fetch linked pages on other hosts, without following their links or sending them \

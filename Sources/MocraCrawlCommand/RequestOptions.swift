@@ -120,12 +120,18 @@ package struct SessionOptions: ParsableArguments {
         name: [.customShort("H"), .long], parsing: .unconditionalSingleValue,
         help: ArgumentHelp("Send this header, as 'Name: value'. Repeatable.", valueName: "field"))
     var header: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "Send this --header to other sites too, because it has no secret. Repeatable.", valueName: "name")
+    )
+    var publicHeader: [String] = []
     @OptionGroup var cookies: CookieOptions
 
     package init() {}
 
     package func apply(to plan: inout CrawlPlan, isQuiet: Bool = false) throws {
         plan.header = header
+        plan[option: "public-header"].words = publicHeader
         plan.cookies = try cookies.plan(isQuiet: isQuiet)
     }
 }

@@ -75,6 +75,7 @@ struct RunWiring: Sendable {
             OneHopStage(context),
             AssetReferrerStage(context),
             MiddlewareStage(context),
+            CredentialStage(context),
             try SigningStage(context),
             usage,
             SessionPools(context),

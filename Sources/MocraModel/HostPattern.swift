@@ -63,6 +63,11 @@ public struct HostPattern: Sendable, Hashable, CustomStringConvertible {
         return bytes.count > suffix.count && bytes.suffix(suffix.count).elementsEqual(suffix)
     }
 
+    /// Whether it is a wildcard for any number of registrable domains.
+    fileprivate var isOpen: Bool {
+        name.isEmpty || (try? WebURL("http://\(name.dropFirst())/"))?.registrableDomain == nil
+    }
+
     public var description: String { isWildcard ? "*" + name : name }
 }
 
@@ -116,16 +121,25 @@ public struct CrawlScope: Sendable, Equatable {
     }
 
     /// Whether it allows any number of registrable domains, as `*` and `*.org` do.
-    package var isOpen: Bool {
-        allowsAll
-            || wildcards.contains {
-                $0.name.isEmpty || (try? WebURL("http://\($0.name.dropFirst())/"))?.registrableDomain == nil
-            }
+    package var isOpen: Bool { allowsAll || wildcards.contains(where: \.isOpen) }
+
+    /// Whether a pattern names the host or its site. Seeds, `*` and `*.org` do not.
+    package func names(_ host: Substring) -> Bool {
+        hosts.contains(host) || wildcards.contains { $0.matches(host) && !$0.isOpen }
     }
 
     package var hasSeeds: Bool { !seedHosts.isEmpty || seedIndex != nil }
 
     package func isSeedHost(_ host: Substring) -> Bool {
         seedHosts.contains(host) || seedIndex?.contains(host: host) == true
+    }
+}
+
+extension WebURL {
+    /// Its host with `www.` added or removed. Nil for a public suffix and its `www`, which have different
+    /// owners.
+    package var wwwTwin: Substring? {
+        let twin: Substring = host.hasPrefix("www.") ? host.dropFirst(4) : "www.\(host)"[...]
+        return registrableDomain.flatMap { twin.utf8.count >= $0.utf8.count ? twin : nil }
     }
 }

@@ -18,7 +18,7 @@ extension Redirects {
     /// Builds the request that follows a redirect of `pending` to `target`.
     ///
     /// 307 and 308 keep method and body; the others turn all but HEAD into a GET without a body.
-    /// Credentials and cookies do not leave the origin they were given for.
+    /// Headers that may have a secret do not leave the origin they were given for.
     package static func follow(_ pending: PendingRequest, status: Int, to target: WebURL) -> PendingRequest {
         var next = pending
         next.redirectChain.append(pending.request.url)
@@ -38,7 +38,7 @@ extension Redirects {
             next.request.headers.removeAll { isBoundToBody($0.name) }
         }
         if leavesOrigin {
-            next.request.headers.removeAll { isBoundToOrigin($0.name) }
+            next.request.headers.removeAll { isBoundToOrigin($0.name) || $0.maySecret }
         }
         return next
     }

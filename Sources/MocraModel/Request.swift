@@ -32,6 +32,15 @@ public struct Request: Sendable {
         init(_ value: Details) { self.value = value }
     }
 
+    /// Who has chosen a request's URL. It matters until the request is queued, and is not stored.
+    package enum Origin: UInt8, Sendable {
+        case module
+        /// A page, whose links the module follows.
+        case link
+        /// As `link`, but fetching it would change something with the user's credentials.
+        case action
+    }
+
     /// What to fetch. Its fragment is dropped, since no server sees one.
     public var url: WebURL
     /// Within a host, a higher priority is fetched first. Ties go by depth, and then by discovery.
@@ -41,6 +50,7 @@ public struct Request: Sendable {
     /// Whether it is one level deeper than its parent. False for the entries of a list that is not a page,
     /// such as a sitemap.
     public var isStep = true
+    package var origin: Origin = .module
     /// Nil while all details have their defaults.
     private var shared: SharedDetails?
 
@@ -142,6 +152,12 @@ public struct Request: Sendable {
     /// A GET request.
     public init(_ url: WebURL) {
         self.url = url
+    }
+
+    /// A GET request for a link of a page.
+    package init(link url: WebURL) {
+        self.url = url
+        origin = .link
     }
 
     /// A GET request for the URL that `text` spells.

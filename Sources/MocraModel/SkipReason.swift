@@ -13,7 +13,7 @@ public enum SkipReason: String, Sendable, Hashable, CaseIterable {
     case trap
     /// `download_config.address_policy` forbids the host's non-public address.
     case blocked
-    /// `frontier.include` or `frontier.exclude` rules it out.
+    /// `frontier.include` or `frontier.exclude` rules it out, or it is a link that acts with credentials.
     case filter
     /// An operator dropped the host during the run.
     case withdrawn
@@ -47,7 +47,7 @@ extension SkipReason {
         case .trap:
             "it looks like a crawler trap: longer than frontier.max_url_length, a repeating path, or a"
                 + " pattern that generates links without new content (frontier.trap_guard)"
-        case .filter: "frontier.include or frontier.exclude filters it out"
+        case .filter: "a URL pattern or the rule for links that act filters it out"
         case .withdrawn: "an operator dropped its host, with a block list, mocra domains or the /frontier API"
         case .nofollow: "the linking page has a nofollow directive"
         case .late: "the join had already started without this part"

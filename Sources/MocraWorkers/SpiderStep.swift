@@ -32,8 +32,7 @@ final class SpiderStep: ExternalNode {
         self.command = command
         toleratesExceptions = description?.toleratesExceptions ?? false
         preparesAllAttempts = description?.preparesAttempts ?? false
-        credentials = ExternalCredentials(
-            headers: (try? description?.headers.headerFields()) ?? [], domains: description?.domains ?? [])
+        credentials = ExternalCredentials(domains: description?.domains ?? [])
     }
 
     var source: String { command.file }

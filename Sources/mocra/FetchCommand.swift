@@ -77,7 +77,7 @@ struct FetchCommand: AsyncParsableCommand, BrieflyExplained {
                 where seed.isBareDomain && data == nil && !http2 && FetchFailure(error).isConnectFailure
             {
                 request.url = try WebURL("http" + seed.url.href.dropFirst("https".count))
-                request.headers.removeAll { Redirects.isBoundToOrigin($0.name) }
+                request.headers.removeAll { $0.maySecret || $0.privacy == .bound }
                 Terminal.printError("mocra: \(Self.message(seed.url, error)); trying \(request.url.href)")
                 try await send(request)
             }

@@ -76,9 +76,6 @@ struct PageLoader {
         try engine.register(module)
         try engine.useDownloaders(of: settings.layers)
         if let proxies = settings.proxies { try engine.use(ProxyPool(proxies)) }
-        if let filter = CallerHeaders(settings.headers, isTrusted: { [home] in $0.origin == home.origin }) {
-            try engine.use(filter)
-        }
         var options = RunOptions()
         options.waitsForOutages = false
         return try await engine.run(options)

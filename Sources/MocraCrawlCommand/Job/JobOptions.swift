@@ -54,6 +54,7 @@ extension JobOption {
         JobOption(
             "one-hop", .flag(\.plan.takesOneHop.isOn), key: "frontier.one_hop",
             notWith: ["list", "module", "spider"]),
+        JobOption("follow-actions", sets: "frontier.follow_actions") { $0.scope.followActions },
         // Earlier block lists stay in force, so that omitting one by mistake never unblocks its domains.
         JobOption("block-list", .texts(\.plan.blockLists.orEmpty), .adds),
         JobOption(
@@ -147,6 +148,7 @@ extension JobOption {
 
     private static let requests: [JobOption] = [
         JobOption("header", .texts(\.plan.header), .replacesByName { headerName($0) }, notWith: ["spider"]),
+        JobOption("public-header", sets: "download_config.public_headers") { $0.session.publicHeader },
         JobOption("cookies", .flag(\.plan.cookies.isPresent), notWith: ["spider"]),
         JobOption("cookie", .texts(\.plan.cookies.part.pairs), .adds),
         JobOption("cookie-file", .texts(\.plan.cookies.part.saved), .adds),

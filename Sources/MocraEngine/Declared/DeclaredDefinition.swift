@@ -41,6 +41,7 @@ struct DeclaredDefinition: Sendable {
         let trusted = TrustedOrigins(named: Set((seeds + stepURLs).map(\.origin)), index: index)
         let headers = overrides.remaining(of: headers)
         let files = DeclaredFiles(directory: directory, headers: headers, trustedOrigins: trusted)
+        var declaredHeaders = DeclaredHeaders(shared: Set(headers.map { $0.name.lowercased() }))
         var nodes = nodes
         nodes[0].starts = starts
         for step in nodes.indices {
@@ -51,6 +52,10 @@ struct DeclaredDefinition: Sendable {
             let names = Set(own.map { $0.name.lowercased() })
             nodes[step].request.headers = own + headers.filter { !names.contains($0.name.lowercased()) }
             nodes[step].request.trustedOrigins = trusted
+            declaredHeaders.own[nodes[step].key] = names
+            for (name, value) in own + headers where value.hasSecret {
+                declaredHeaders.secret.insert(name.lowercased())
+            }
         }
         var login = login
         login?.request = DeclaredRequest(headers: headers, trustedOrigins: trusted)
@@ -68,6 +73,9 @@ struct DeclaredDefinition: Sendable {
         if starts.findsSitemaps { options.definition += " sitemaps" }
         let parts = ModuleParts(
             name: name, version: version, options: options, headers: overrides.headers,
+            declaredHeaders: declaredHeaders,
+            declaresSecrets: !declaredHeaders.secret.isEmpty
+                || nodes.contains { $0.rendering?.hasSecret == true },
             cookies: overrides.cookies ?? [], login: login,
             workflow: DeclaredFiles.addingStep(to: DeclaredGraph.workflow(nodes), for: nodes),
             taskRules: TaskRules(nodes, seeds: seeds, stepURLs: stepURLs, listsHosts: !hosts.isEmpty))

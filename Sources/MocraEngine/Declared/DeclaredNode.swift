@@ -137,7 +137,9 @@ struct DeclaredNode: Sendable {
             let isGet = node.key == key && (request.url != nil || request.hasPassword)
             let declared = isGet ? node.request.asGet : node.request
             for url in urls {
-                output.follow(try node.request(to: url, DeclaredInput(), page: page.url.href, as: declared))
+                var link = try node.request(to: url, DeclaredInput(), page: page.url.href, as: declared)
+                link.origin = .link
+                output.follow(link)
             }
         }
         var repeatedItems = 0

@@ -314,17 +314,10 @@ extension DeclaredRequest {
         }
     }
 
-    /// Reports invalid header names, and secrets in headers that would be sent to every site.
+    /// Reports invalid header names.
     static func checkHeaders(_ headers: [Member], _ table: TableReader) {
-        for (name, template) in headers {
-            if (try? HeaderField(line: "\(name): x")) == nil {
-                table.fault("headers", "\(name.debugDescription) is not a valid header name")
-            }
-            guard template.hasSecret, !Redirects.isBoundToOrigin(name) else { continue }
-            table.fault(
-                "headers",
-                "\(name): put a secret in Authorization, or in a header whose name ends in Key or contains"
-                    + " Token: other headers are sent to every site")
+        for (name, _) in headers where (try? HeaderField(line: "\(name): x")) == nil {
+            table.fault("headers", "\(name.debugDescription) is not a valid header name")
         }
     }
 }

@@ -40,6 +40,9 @@ struct DeclaredRendering: Sendable {
     var readsInput: Bool { actions.contains { $0.templates.contains { !$0.inputs.isEmpty } } }
     /// Whether it may log in, so that later requests need its cookies.
     var fillsForms: Bool { actions.contains { $0.action.kind == .fill } }
+    var hasSecret: Bool {
+        actions.contains { $0.action.hasSecret || $0.templates.contains(where: \.hasSecret) }
+    }
 
     /// - Parameter trustedOrigins: Those whose pages may be given secrets and environment variables.
     func options(_ input: DeclaredInput, page: String, trustedOrigins: TrustedOrigins) throws(DeclaredError)

@@ -43,7 +43,7 @@ struct DeclaredRequest: Sendable {
 
     /// Whether a secret or an environment variable is sent without regard to `trustedOrigins`.
     var sendsSecretToAnyOrigin: Bool {
-        let unbound = query + headers.filter { !Redirects.isBoundToOrigin($0.name) }
+        let unbound = query + headers.filter { !$0.value.hasSecret && HeaderPrivacy(of: $0.name) != .bound }
         if unbound.contains(where: \.value.hasLocalValue) { return true }
         guard let body, !body.hasSecret else { return false }
         return body.templates.contains(where: \.hasLocalValue)
@@ -67,7 +67,7 @@ struct DeclaredRequest: Sendable {
         // Most links have nothing that depends on trust, and `origin` allocates.
         let isTrusted = (!headers.isEmpty || body != nil) && trustedOrigins.contains(target.origin)
         for (name, value) in headers {
-            if !isTrusted, Redirects.isBoundToOrigin(name) { continue }
+            if !isTrusted, value.hasSecret || HeaderPrivacy(of: name) == .bound { continue }
             let field = HeaderField(name, try value.text(input, page: page))
             guard !field.value.utf8.contains(where: { $0 < 0x20 && $0 != 9 || $0 == 0x7F }) else {
                 throw DeclaredError(message: "the value of header field \(name) has control characters")

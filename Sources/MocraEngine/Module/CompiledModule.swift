@@ -70,6 +70,8 @@ struct ModuleParts: Sendable {
     var version: Int
     var options: ModuleOptions
     var headers: [HeaderField]
+    var declaredHeaders: DeclaredHeaders = DeclaredHeaders()
+    var declaresSecrets: Bool = false
     var cookies: [Cookie] = []
     var login: (any Login)?
     var workflow: Workflow
@@ -116,6 +118,9 @@ package final class CompiledModule: Sendable {
     /// The module's concurrency limiter. Nil if it has no `maxInflight`.
     var places: ModuleLimiter? { binding.places }
     let headers: [HeaderField]
+    let declaredHeaders: DeclaredHeaders
+    /// Whether its file has a secret in a header, or in an action of the browser.
+    let declaresSecrets: Bool
     /// Nil uses the configuration.
     let usesSession: Bool?
     let cookies: [Cookie]
@@ -157,7 +162,11 @@ package final class CompiledModule: Sendable {
     var trustedOrigins: Set<String> { binding.trustedOrigins }
     /// Whether it has a login or headers that only its seed origins may get.
     var hasCredentials: Bool {
-        login != nil || headers.contains { Redirects.isBoundToOrigin($0.name.lowercased()) }
+        login != nil || headers.contains { $0.privacy == .bound }
+    }
+    /// Whether anything that it sends depends on the origins of its seeds.
+    var hasPrivateValues: Bool {
+        login != nil || headers.contains { $0.privacy != .harmless } || !declaredHeaders.shared.isEmpty
     }
     /// The step that a run starts with, and its input.
     var start: Start { binding.start }
@@ -210,8 +219,8 @@ package final class CompiledModule: Sendable {
         if let count = options.maxInflight, count <= 0 {
             throw .maxInflight(module: module.name, found: count)
         }
-        headers = module.headers
-        cookies = module.cookies
+        (headers, declaredHeaders) = (module.headers, module.declaredHeaders)
+        (cookies, declaresSecrets) = (module.cookies, module.declaresSecrets)
         login = module.login
         (preProcess, postProcess) = (module.preProcess, module.postProcess)
         sessionPool = options.sessionPool
@@ -249,9 +258,9 @@ package final class CompiledModule: Sendable {
         version = other.version
         timeoutMs = other.timeoutMs
         priority = other.priority
-        headers = other.headers
+        (headers, declaredHeaders) = (other.headers, other.declaredHeaders)
         usesSession = other.usesSession
-        cookies = other.cookies
+        (cookies, declaresSecrets) = (other.cookies, other.declaresSecrets)
         sessionPool = other.sessionPool
         proxyPool = other.proxyPool
         responseCache = other.responseCache

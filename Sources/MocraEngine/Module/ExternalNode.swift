@@ -50,14 +50,19 @@ package enum ExternalAttempt: Sendable {
     package static let pageKey: String = "page"
 }
 
-/// The credentials among an `ExternalNode`'s default headers, and the domains that its code has listed.
+/// The domains that an `ExternalNode`'s code has listed, which get the credentials among its default headers.
 package struct ExternalCredentials: Sendable {
-    let fields: [HeaderField]
-    let domains: [WebURL]
+    private let domains: [WebURL]
 
-    package init(headers: [HeaderField], domains: [String]) {
-        fields = headers.filter { Redirects.isBoundToOrigin($0.name) && $0.name.lowercased() != "host" }
-        self.domains = fields.isEmpty ? [] : domains.compactMap { try? WebURL("http://\($0)/") }
+    package init(domains: [String]) { self.domains = domains.compactMap { try? WebURL("http://\($0)/") } }
+
+    /// An entry covers no subdomain beyond a public suffix.
+    func covers(_ url: WebURL) -> Bool {
+        domains.contains { domain in
+            url.host == domain.host
+                || url.host.hasSuffix(".\(domain.host)") && domain.registrableDomain != nil
+                    && url.registrableDomain == domain.registrableDomain
+        }
     }
 }
 

@@ -51,7 +51,9 @@ public struct NodeOutput: Sendable {
     public init() {}
 
     /// All requests. Complexity: resolves each of `links`.
-    var requests: [Request] { links.map { listedRequests + $0.map { Request($0.url) } } ?? listedRequests }
+    var requests: [Request] {
+        links.map { listedRequests + $0.map { Request(link: $0.url) } } ?? listedRequests
+    }
 
     var hasRequests: Bool { !listedRequests.isEmpty || links?.isEmpty == false }
 
@@ -129,7 +131,7 @@ public struct NodeOutput: Sendable {
         guard response.allowsAllLinks else {
             let allowed = response.followable(among: Array(all))
             skip(all.count - allowed.count, for: .nofollow)
-            return follow(contentsOf: allowed.lazy.map { Request($0.url) })
+            return follow(contentsOf: allowed.lazy.map { Request(link: $0.url) })
         }
         links = all
     }

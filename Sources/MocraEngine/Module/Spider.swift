@@ -52,7 +52,7 @@ public struct Output<Item: Sendable>: Sendable {
 
     /// Adds a request for each link, one level deeper.
     public mutating func follow(_ links: [PageLink]) {
-        for link in links { output.follow(Request(link.url)) }
+        for link in links { output.follow(Request(link: link.url)) }
     }
 
     /// Follows the links of a page that its robots directives allow. The fastest way to crawl a whole site.
@@ -61,7 +61,7 @@ public struct Output<Item: Sendable>: Sendable {
     /// Follows the URLs in a selection, one level deeper: `page.css("li.next a::attr(href)")`. An element
     /// gives its `href` or `src`. Values that are not URLs are skipped.
     public mutating func follow(_ links: HTMLSelection) {
-        for url in links.urls { output.follow(Request(url)) }
+        for url in links.urls { output.follow(Request(link: url)) }
     }
 
     /// Ends this branch. The output's items are kept, and its requests are dropped.

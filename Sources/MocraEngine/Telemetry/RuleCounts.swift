@@ -61,6 +61,8 @@ enum RuleEvidence: String {
     case endedSitemaps = "ended_sitemaps"
     /// Links that differed only in their queries, and lost those.
     case mergedLinks = "merged_links"
+    /// Links that would have acted with the user's credentials.
+    case actionLinks = "action_links"
 }
 
 extension RuleCount {

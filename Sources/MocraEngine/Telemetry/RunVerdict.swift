@@ -21,7 +21,8 @@ package struct RunVerdict {
         }
         let isHeldBack = summary.skips[.budget] ?? 0 > 0 || summary.ledger.queued > 0
         let links: CrawlWarning? = unmatchedIncludes ?? refusedSeedLinks ?? unreadSeeds
-        return [links, mergedLinks, isHeldBack ? unreadSitemaps : nil].compactMap(\.self) + missingFiles
+        return [links, actionLinks, mergedLinks, isHeldBack ? unreadSitemaps : nil].compactMap(\.self)
+            + missingFiles
     }
 
     package var notices: [RunNotice] {
@@ -61,6 +62,17 @@ package struct RunVerdict {
         return CrawlWarning(
             "seeds_without_links", count: unread.matched + skipped.matched,
             example: unread.matched > 0 ? unread.example : skipped.example)
+    }
+
+    private var actionLinks: CrawlWarning? {
+        let actions: RuleCount = rules[.actionLinks]
+        // The ledger counts URLs, and the rules count links, so this is a lower bound.
+        let byPatterns: Int = (rules.all(.exclude) + [rules[.include, ""]]).reduce(0) { $0 + $1.refused }
+        let count: Int = min(actions.refused, (summary.skips[.filter] ?? 0) - byPatterns)
+        guard count >= 3, count > summary.ledger.done else { return nil }
+        return CrawlWarning(
+            "action_links", severity: .limit, count: count, example: actions.example,
+            cause: "most links were skipped, because they seem to act on the site with your credentials")
     }
 
     private var mergedLinks: CrawlWarning? {

@@ -77,6 +77,9 @@ public struct BrowserAction: Sendable, Equatable, Codable {
         case wait, click, fill, press, scroll, more, evaluate
     }
 
+    /// Whether it types a password, or has a module's secret.
+    package var hasSecret: Bool { origins != nil || kind == .fill && subject.lowercased().contains("pass") }
+
     /// The names that `press` accepts, with their Windows key codes, which the DevTools protocol takes.
     package static let keyCodes: [String: Int] = [
         "Backspace": 8, "Tab": 9, "Enter": 13, "Escape": 27, "Space": 32, "PageUp": 33, "PageDown": 34,

@@ -249,7 +249,6 @@ final class EngineFactory: Sendable {
             }
         }
         try use(middleware, in: engine)
-        if let headers = scrape?.request.headerFilter { try engine.use(headers) }
         if let most = setup.configuration.limits.accounts.first(where: { $0.matches(record.account) })?
             .itemBytesMax
         {

@@ -8,7 +8,7 @@ struct LinkRules: Sendable {
     private static let searchMsMax = 5_000
 
     private var staysBelowRoot = true
-    private(set) var allowsSubdomains = false
+    private var allowsSubdomains = false
     private var allowsExternal = false
     private var dropsQueries = false
     private var matchesFullURL = false
@@ -45,9 +45,9 @@ struct LinkRules: Sendable {
 
     /// The hosts to which links, redirects and scripts may lead.
     func scope(of seed: WebURL) -> CrawlScope {
-        if allowsExternal { return .any }
-        let subdomains = allowsSubdomains ? try? HostPattern("*.\(Self.site(of: seed))") : nil
-        return CrawlScope(seeds: [seed], allowing: subdomains.map { [$0] } ?? [])
+        // Subdomains are named even beside `*`, because named hosts get the caller's headers.
+        let patterns = [allowsSubdomains ? "*.\(Self.site(of: seed))" : nil, allowsExternal ? "*" : nil]
+        return CrawlScope(seeds: [seed], allowing: patterns.compactMap { try? $0.map(HostPattern.init) })
     }
 
     /// Whether the rules accept every URL in `scope` unchanged, so that links need no further filtering.

@@ -202,7 +202,7 @@ private struct ScrapeStep: Node, SitemapReadingNode {
         }
         let isPlain = root == seed && request.document.render == nil && module.map == nil
         if isPlain, rules.acceptsWholeScope(from: root) { return output.followLinks(of: response) }
-        let links = rules.select(response.followableLinks.map { Request($0.url) }, root: root, &output)
+        let links = rules.select(response.followableLinks.map { Request(link: $0.url) }, root: root, &output)
         if let map = module.map {
             map.add(links.map(\.url))
             if map.isFull { output.stop() }

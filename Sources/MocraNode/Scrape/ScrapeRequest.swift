@@ -66,18 +66,6 @@ struct ScrapeRequest: Sendable {
 
     var seeds: [Seed] { zip(urls, sources).map { Seed($0, writtenAs: $1) } }
 
-    /// Sends the caller's headers only to the sites of its URLs, and never when a bare domain falls back to
-    /// HTTP.
-    var headerFilter: CallerHeaders? {
-        guard !document.headers.isEmpty else { return nil }
-        let sites = Set(urls.map(LinkRules.site))
-        let plainSites = Set(seeds.filter { !$0.isBareDomain }.map { LinkRules.site(of: $0.url) })
-        return CallerHeaders(document.headers) { [allowsSubdomains = links.allowsSubdomains] url in
-            let (site, trusted) = (LinkRules.site(of: url), url.isSecure ? sites : plainSites)
-            return trusted.contains(site) || allowsSubdomains && trusted.contains { site.hasSuffix(".\($0)") }
-        }
-    }
-
     private mutating func readMap(_ fields: RequestFields) throws(APIError) {
         try fields.refuse(["location"])
         sitemap = try fields.choice("sitemap") ?? .include

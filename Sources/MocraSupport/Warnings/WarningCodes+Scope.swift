@@ -2,6 +2,16 @@ extension WarningCode {
     /// Seeds, patterns and the limits of a crawl.
     static let scope: [WarningCode] = [
         WarningCode(
+            "action_links", .note,
+            cause: "links were skipped, because they seem to act on the site with your credentials",
+            remedy: "if they only read, allow them with --follow-actions REGEX",
+            exit: "3 with `--strict`, if they are most of the links", see: "guides/sessions.md#links-that-act"
+        ),
+        WarningCode(
+            "header_withheld", .note, isRoutine: true,
+            cause: "this header may have a secret, so other sites did not get it",
+            remedy: "if they need it, use --public-header NAME", see: "guides/requests.md#who-gets-a-header"),
+        WarningCode(
             "block_list_unreadable", .note,
             cause: "a block list was changed and has an error, so its earlier entries still apply",
             remedy: "correct the file",

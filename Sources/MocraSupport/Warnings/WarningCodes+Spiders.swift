@@ -36,10 +36,6 @@ extension WarningCode {
             cause: "a request sets a header to None, but mocra sends its default value",
             remedy: "give it a value, or remove it from DEFAULT_REQUEST_HEADERS"),
         WarningCode(
-            "spider_header_withheld", .note,
-            cause: "this default header was not sent beyond the origins of the start requests",
-            remedy: "list the site in allowed_domains and use HTTPS, or set the header on the request"),
-        WarningCode(
             "spider_invalid_url", .possibleLoss,
             cause: "requests were dropped, because they have no valid http or https URL",
             remedy: "skip such links in the spider"),

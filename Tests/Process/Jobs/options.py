@@ -92,6 +92,7 @@ def samples(lab, site):
         **{"depth": "1", "max-pages": "1", "max-time": "5m", "select": "h=css:h1::text", "rotate": "1kB"},
         **{"rotate-time": "1h", "content": "markdown", "delay": "30", "concurrency": "1", "robots": "ignore"},
         **{"header": "X-Test: 1", "cookie": "a=b", "render": "never", "purpose": "ai-train"},
+        **{"public-header": "X-Test", "follow-actions": "/logout"},
         **{"user-agent": "sample/1.0", "max-bandwidth": "10MB", "set": "frontier.max_pages_per_host=1"},
         **{"spider-arg": "a=b", "spider-setting": "A=b", "spider-workers": "2", "spider-resume": "stop"},
         **{"metrics": "0", "cache-ttl": "1h", "drop-param": "sort", "accept-status": "403", "patience": "5m"},

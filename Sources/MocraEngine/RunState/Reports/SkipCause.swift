@@ -4,13 +4,16 @@ import MocraFastPath
 enum SkipCause {
     /// The message in the log row of a URL whose host's robots.txt is unknown.
     static let unreadRobots: String = "the host's robots.txt could not be read"
+    private static let action: String =
+        "its link seems to act on the site, and the crawl has credentials: --follow-actions allows it"
 
     /// Nil if the run has not stored enough to tell.
     ///
     /// - Parameter history: With its fetches.
     static func of(_ history: URLHistory, _ rules: RuleCounts) -> String? {
         switch history.fate {
-        case .filtered(.filter): return pattern(refusing: history.url, rules)
+        case .filtered(.filter):
+            return pattern(refusing: history.url, rules) ?? (rules[.actionLinks].refused > 0 ? action : nil)
         case .filtered(.robots):
             if history.fetches.last?.message == unreadRobots { return unreadRobots }
             let isKnown = history.rowsDropped == nil && rules[.uncounted].matched == 0

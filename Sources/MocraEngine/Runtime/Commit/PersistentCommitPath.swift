@@ -207,7 +207,7 @@ final class PersistentCommitPath: CommitPath {
     /// could arrive first, and be fetched without credentials. Returns false if the lane stops meanwhile.
     private func announce(_ origins: Set<String>, module: Int) async throws(StoreError) -> Bool {
         guard origins.count > 1, let outbox = durable.frontier.outbox.remote?.outbox,
-            context.modules[module].hasCredentials, announced.insert(module).inserted
+            context.modules[module].hasPrivateValues, announced.insert(module).inserted
         else { return true }
         let rows = try await durable.steps.share(origins: origins.sorted(), module: module)
         while !outbox.areAcknowledged(rows) {

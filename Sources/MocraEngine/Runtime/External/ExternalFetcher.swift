@@ -6,14 +6,12 @@ import MocraFastPath
 final class ExternalFetcher {
     private let context: RunContext
     private let requestBuilder: FetchRequestBuilder
-    private let statistics: LaneStatistics
     private let control: LaneControl
     private let subrequests: SubrequestClient
 
     init(_ parts: LaneParts, _ subrequests: SubrequestClient) {
         context = parts.context
         requestBuilder = parts.requestBuilder
-        statistics = parts.statistics
         control = parts.control
         self.subrequests = subrequests
     }
@@ -26,9 +24,6 @@ final class ExternalFetcher {
         if let changes = context.sessions.storeGivenCookies(of: page, step) {
             context.durable?.save(changes)
         }
-        var gaps = PageGaps()
-        step.credentials.reportWithheld(from: page, context.seeds, to: &gaps)
-        statistics.count(gaps)
         var request = requestBuilder.request(for: page, isPaced: true, isPage: false)
         request.mediaBytesMax = nil
         if let proxy { request.proxy = .through(proxy) }

@@ -24,6 +24,9 @@ final class FeatureContext: Sendable {
     var limits: RunLimits { context.limits }
     var politeness: RunPoliteness { context.politeness }
     var sessions: RunSessions { context.sessions }
+    var headerScope: HeaderScope { context.headerScope }
+    var credentials: RunCredentials { context.credentials }
+    var actionLinks: ActionLinks { context.actionLinks }
     var retries: RunRetries { context.retries }
     var outputs: RunOutputs { context.outputs }
     var marks: RunMarks { context.telemetry.marks }

@@ -34,10 +34,10 @@ final class LaneParts {
         }
         policy = store == nil ? .inMemory : .persistent
         pipeline = Pipeline(features)
-        requestBuilder = FetchRequestBuilder(context, stages: pipeline.headers)
         queue = LaneQueue(context, lane: index, policy, stored: store?.queue)
         leases = LeasedPages(context, policy, queue)
         statistics = LaneStatistics(context)
+        requestBuilder = FetchRequestBuilder(context, statistics, stages: pipeline.headers)
         load = LaneLoad(context, lane)
         control = LaneControl(context.coordinator, index: index, policy)
         calls = ModuleCalls(

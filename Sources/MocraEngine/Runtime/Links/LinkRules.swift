@@ -1,7 +1,8 @@
 import MocraFastPath
 
 /// Everything that a run says about links: their canonical form, and whether the scope, the depth limit, the
-/// URL patterns and the length limit allow them. Plain links, waiting links and full requests all ask it.
+/// URL patterns and the length limit allow them, and whether they act. Plain links, waiting links and full
+/// requests all ask it.
 ///
 /// Isolation: any thread.
 final class LinkRules: Sendable {
@@ -12,6 +13,8 @@ final class LinkRules: Sendable {
         var refusal: SkipReason?
         /// The patterns that decided. It is empty if an earlier rule did.
         var match: URLFilter.Match = URLFilter.Match()
+        /// Whether it is refused because it would act with the user's credentials.
+        var acts: Bool = false
     }
 
     /// What makes two links one URL. It does not apply to redirects: `/a` may really redirect to `/a/`.
@@ -133,6 +136,8 @@ final class LinkRules: Sendable {
         on request: borrowing Request, _ role: LinkRole, module: Int, depth: Int,
         _ patterns: URLFilter.Patterns?
     ) -> Verdict {
+        // This comes first, because another shard may lift a refusal for the scope.
+        if request.origin == .action { return Verdict(role: role, refusal: .filter, acts: true) }
         let href = request.url.href
         return verdict(
             on: href.utf8.span, or: patterns == nil || request.spelling == nil ? nil : request.sentURL,

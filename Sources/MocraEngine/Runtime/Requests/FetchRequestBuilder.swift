@@ -5,16 +5,20 @@ final class FetchRequestBuilder {
     private let modules: [CompiledModule]
     private let seeds: RunSeeds
     private let sessions: RunSessions
+    private let headerScope: HeaderScope
+    private let statistics: LaneStatistics
     private let review: PageReview
     private let readsAllBodies: Bool
     /// Several WARC readers drop a body with Brotli or zstd, so by default such an archive has none.
     private let acceptsOnlyGzip: Bool
     private let stages: [any HeaderStage]
 
-    init(_ context: RunContext, stages: [any HeaderStage]) {
+    init(_ context: RunContext, _ statistics: LaneStatistics, stages: [any HeaderStage]) {
         modules = context.modules
         seeds = context.seeds
         sessions = context.sessions
+        headerScope = context.headerScope
+        self.statistics = statistics
         review = context.urlRules.review
         readsAllBodies = context.plan.recordsResponses
         let download = context.plan.configuration.download
@@ -28,18 +32,7 @@ final class FetchRequestBuilder {
     func request(for pending: PendingRequest, isPaced: Bool, isPage: Bool = true) -> FetchRequest {
         let request = pending.request
         let module = pending.moduleIndex
-        var headers = request.headers
-        for field in modules[module].headers {
-            let name = field.name.lowercased()
-            if request.headers.contains(where: { $0.name.lowercased() == name }) { continue }
-            if Redirects.isBoundToOrigin(name),
-                !seeds.isStartOrigin(request.url.origin, module: pending.moduleIndex),
-                modules[module].external?.credentials.allows(field, for: pending, seeds) != true
-            {
-                continue
-            }
-            headers.append(field)
-        }
+        var headers = headerScope.headers(of: pending, report: statistics.warn)
         if let field = request.idempotencyField { headers.append(field) }
         for stage in stages where isPage { stage.addHeaders(to: &headers, of: pending) }
         if request.mayCarryCookies { sessions.addCookies(to: &headers, of: pending) }

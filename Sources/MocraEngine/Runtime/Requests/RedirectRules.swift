@@ -14,6 +14,7 @@ struct RedirectRules: Sendable {
         -> PendingRequest
     {
         var next = Redirects.follow(page, status: status, to: written)
+        context.headerScope.carryOver(from: page.request, to: &next)
         let target = next.request.url
         let (module, cookies) = (page.moduleIndex, context.sessions.cookies)
         if cookies?.applies(to: target, module: module) == true {

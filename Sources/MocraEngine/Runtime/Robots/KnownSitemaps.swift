@@ -31,7 +31,7 @@ final class KnownSitemaps {
         case .rules?, .allowAll?:
             // The frontier's request had no credentials, and may have been refused or led to a login form.
             let headers = requestBuilder.request(for: page, isPaced: false, isPage: false).headers
-            return headers.contains { Redirects.isBoundToOrigin($0.name) } ? nil : []
+            return headers.contains(where: \.maySecret) ? nil : []
         default: return nil
         }
     }

@@ -15,6 +15,7 @@ final class RunContext: Sendable {
     // What is fetched, and when.
     let seeds: RunSeeds
     let urlRules: URLRules
+    let actionLinks: ActionLinks
     let blockLists: RunBlockLists
     let budgets: RunBudgets
     let limits: RunLimits
@@ -26,6 +27,8 @@ final class RunContext: Sendable {
 
     // How it is fetched.
     let sessions: RunSessions
+    let headerScope: HeaderScope
+    let credentials: RunCredentials
     let network: RunNetwork
     let retries: RunRetries
     /// Nil for a run without a cluster lease.
@@ -91,6 +94,9 @@ final class RunContext: Sendable {
         parserPool = loops?.parsers ?? ParserPool(threads: configuration.resources.parsers)
         outputs = RunOutputs(plan, options, state)
         let marks = RunMarks(state?.opening.marks ?? []) { storage.putMeta($0, [1], host: "") }
+        headerScope = HeaderScope(plan, seeds, marks)
+        credentials = RunCredentials(plan, headerScope, marks)
+        actionLinks = ActionLinks(plan, urlRules.links, credentials)
         telemetry = RunTelemetry(
             events: events, marks: marks, fieldWatch: FieldWatch(events), selectorWatch: SelectorWatch(marks),
             isMetered: configuration.telemetry.metricsEnabled, tracer: options.tracer)

@@ -194,7 +194,7 @@ final class RequestGenerator {
         guard isOwnStart(input), !input.hasIdled else { return [] }
         let module = context.modules[input.moduleIndex]
         // A pipe may never end. Without credentials, only the search domains depend on its origins.
-        if module.taskRules.streamedSeeds?.pipe != nil, !module.hasCredentials {
+        if module.taskRules.streamedSeeds?.pipe != nil, !module.hasPrivateValues {
             return Set(requests.lazy.filter { !$0.url.host.contains(".") }.map(\.url.origin))
         }
         let origins = requests.lazy.map(\.url.origin)

@@ -33,9 +33,7 @@ final class ExternalAttemptStage: FetchStage, SendStage {
     }
 
     func send(_ request: inout FetchRequest, for attempt: Attempt?) {
-        guard let attempt, let step = context.modules[attempt.module].external else { return }
-        if let proxy = proxies[attempt.id] { request.proxy = .through(proxy) }
-        step.credentials.reportWithheld(from: attempt.page, context.seeds, to: &attempt.gaps)
+        if let attempt, let proxy = proxies[attempt.id] { request.proxy = .through(proxy) }
     }
 
     private func storeCookies(_ attempt: Attempt, _ step: any ExternalNode) {

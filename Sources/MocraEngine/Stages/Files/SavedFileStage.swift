@@ -45,7 +45,7 @@ final class SavedFileStage: Feature {
             let directive: String =
                 response.robots.directive(against: type, at: response.fetchedAt) ?? "noindex"
             if response.isHTML, attempt.isInScope, attempt.rules?.reach.carriesWork != true {
-                attempt.output.followLinks(of: response)
+                usage?.context.followLinks(of: response, attempt)
             }
             return await usage?.withhold(attempt, reason: "marked with the directive \(directive)")
         }

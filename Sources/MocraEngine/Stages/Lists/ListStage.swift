@@ -1,7 +1,7 @@
 import MocraFastPath
 
 /// Takes each input of a list from its first request to its row.
-final class ListStage: Feature, HeaderStage, GiveUpStage, VerdictStage {
+final class ListStage: Feature, GiveUpStage, VerdictStage {
     private let modules: [CompiledModule]
 
     init?(_ context: FeatureContext) {
@@ -10,19 +10,8 @@ final class ListStage: Feature, HeaderStage, GiveUpStage, VerdictStage {
     }
 
     func addStages(to pipeline: Pipeline) {
-        pipeline.headers.append(self)
         pipeline.giveUp.append(self)
         pipeline.verdict.append(self)
-    }
-
-    /// Removes the module's credentials after a redirect to another origin or a fallback to HTTP. The seed
-    /// origin check does not do that, because every input's origin counts as a seed's.
-    func addHeaders(to headers: inout [HeaderField], of page: PendingRequest) {
-        let module = modules[page.moduleIndex]
-        guard page.isRedirect, module.isList,
-            page.request.has(.fallback) || page.redirectChain[0].origin != page.request.url.origin
-        else { return }
-        headers.removeAll { module.headers.contains($0) && Redirects.isBoundToOrigin($0.name) }
     }
 
     /// Ends an invalid input with its row, or starts a failed one again from its own URL.

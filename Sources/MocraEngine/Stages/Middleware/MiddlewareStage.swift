@@ -119,7 +119,7 @@ final class MiddlewareStage: Feature, FetchStage, SendStage, ResponseStage, Fail
         if next.request.url.origin != attempt.url.origin {
             // Credentials that were copied along with the request stay at their origin.
             next.request.headers.removeAll {
-                Redirects.isBoundToOrigin($0.name) && page.request.headers.contains($0)
+                ($0.maySecret || $0.privacy == .bound) && page.request.headers.contains($0)
             }
         }
         if let reason = refusal(of: next, replacing: attempt) {

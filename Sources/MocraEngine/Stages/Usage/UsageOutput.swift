@@ -53,7 +53,7 @@ final class UsageOutput: Feature, ResponseStage, VerdictStage {
             for warning in attempt.output.takeWarnings() { attempt.gaps.add(warning) }
         }
         if gate.followsLinks(of: attempt, usage), attempt.isInScope {
-            attempt.output.followLinks(of: response)
+            gate.context.followLinks(of: response, attempt)
             if gate.context.sessions.cookies?.isUsed[attempt.module] != true {
                 gate.context.urlRules.review.removeSessionIDs(&attempt.output, of: response)
             }

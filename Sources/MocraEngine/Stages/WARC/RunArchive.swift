@@ -68,7 +68,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         page.mayWait = host.update { $0.origins.contains { $0.queue.first != nil } }
         // A postponed record would be lost if the page were committed and the process then ended.
         if isDurable { hold?.release() }
-        attempt.writes += add(page, attempt.services.request(for: attempt.page))
+        attempt.writes += add(page, attempt.services.request(for: attempt.page), of: attempt.page)
         track(attempt, turn: facts.turn)
         return .next
     }
@@ -86,7 +86,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         let response = Response(
             download, pending: page.payload, depth: page.depth, fetchMs: facts.fetchMs, fetchedAt: .now(),
             robotsPolicy: context.politeness.pageRobots[page.payload.moduleIndex])
-        return add(archived(response, facts), request)
+        return add(archived(response, facts), request, of: page.payload)
     }
 
     /// The parts that have the last written page.
@@ -127,7 +127,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
             page.facts = facts(of: attempt).fields
             track(attempt, turn: nil)
         }
-        return add(page, request)
+        return add(page, request, of: attempt?.page)
     }
 
     private func facts(of attempt: Attempt) -> ArchivedFacts {
@@ -142,6 +142,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         var facts = ArchivedFacts()
         facts.module = module.name
         facts.notes = page.request.meta
+        masking?.mask(notes: &facts.notes)
         facts.node = module.nodes[page.nodeIndex].key.name
         facts.depth = depth
         facts.parent = page.parent?.href
@@ -149,8 +150,19 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         return facts
     }
 
-    private func add(_ page: ArchivedPage, _ request: FetchRequest) -> [Attempt.Write] {
-        var page = page
+    /// Nil for an anonymous crawl.
+    private var masking: ArchiveMasking? {
+        context.credentials.areUsed ? ArchiveMasking(headers: context.headerScope) : nil
+    }
+
+    private func add(_ page: ArchivedPage, _ request: FetchRequest, of source: PendingRequest?) -> [Attempt
+        .Write]
+    {
+        var (page, request) = (page, request)
+        if let masking {
+            masking.mask(&request, isSecret: source?.request.hasSecretBody == true)
+            masking.mask(responseHead: &page.responseHead)
+        }
         page.url = request.url.href
         page.isHead = request.method == "HEAD"
         do throws(FetchError) {

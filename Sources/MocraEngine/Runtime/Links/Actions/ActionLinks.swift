@@ -1,0 +1,61 @@
+import MocraFastPath
+
+/// Marks the links that would act with the user's credentials, so that `LinkRules` refuses them.
+///
+/// Isolation: any thread.
+final class ActionLinks: Sendable {
+    private let modules: [CompiledModule]
+    private let rules: LinkRules
+    private let credentials: RunCredentials
+    /// `frontier.follow_actions`.
+    private let freed: URLPatterns
+    /// By module, the domains of the cookies that the user has supplied.
+    private let cookieDomains: [Set<String>]
+
+    init(_ plan: RunPlan, _ rules: LinkRules, _ credentials: RunCredentials) {
+        (modules, self.rules, self.credentials) = (plan.modules, rules, credentials)
+        freed = URLPatterns(plan.configuration.frontier.followedActions.map(TextPattern.init(literal:)))
+        cookieDomains = plan.modules.map { Set($0.cookies.lazy.map(\.domain)) }
+    }
+
+    func mark(in output: inout NodeOutput, of response: borrowing Response, module: Int) {
+        guard output.hasRequests, credentials.areUsed(by: module) else { return }
+        var requests: [Request] = output.requests
+        let page: WebURL = response.url
+        let links: [Int] = requests.indices.filter {
+            isLink(requests[$0], of: module) && mayGetCredentials(requests[$0].url, from: page, module)
+        }
+        guard !links.isEmpty else { return }
+        let actions = LinkEvidence(response, links: links.map { requests[$0].url.canonicalView })
+        var verdicts: [WebURL: LinkEvidence.Kind?] = [:]
+        var hasActions: Bool = false
+        for index in links {
+            let url: WebURL = requests[index].url.canonicalView
+            let isNew: Bool = verdicts[url] == nil
+            if isNew {
+                let found = actions.evidence(for: url, isAsset: requests[index].node == SiteAsset.key)
+                verdicts[url] = .some(found != nil && freed.match(url) ? nil : found)
+            }
+            guard case let evidence?? = verdicts[url] else { continue }
+            requests[index].origin = .action
+            hasActions = true
+            guard isNew, rules.filter.allows(url) else { continue }
+            output.warn(CrawlWarning("action_links", subject: evidence.rawValue, example: url.href))
+        }
+        if hasActions { output = output.replacing(requests: requests, items: output.items) }
+    }
+
+    /// Whether a request only follows what a page links to. Built-in modules make no other requests.
+    private func isLink(_ request: Request, of module: Int) -> Bool {
+        request.isSafe
+            && (request.origin == .link || modules[module].listsPages && request.node != SiteRobots.key)
+    }
+
+    private func mayGetCredentials(_ url: WebURL, from page: WebURL, _ module: Int) -> Bool {
+        if rules.hasInScope(url, module: module) || cookieDomains[module].contains(String(url.host)) {
+            return true
+        }
+        guard let domain = url.registrableDomain else { return false }
+        return domain == page.registrableDomain || cookieDomains[module].contains(String(domain))
+    }
+}

@@ -1,0 +1,116 @@
+/// The vocabulary of links that act. All words are in lower case, without separators.
+enum ActionWords {
+    /// Verbs that rarely name a kind of page.
+    static let certainVerbs: Set<String> = [
+        "delete", "del", "remove", "destroy", "trash", "untrash", "purge", "erase", "retire", "discard",
+        "upvote", "downvote", "unvote", "voteup", "votedown", "unlike", "dislike", "unfollow", "unsubscribe",
+        "unwatch", "unlock", "ban", "unban", "unblock", "approve", "unapprove", "reject", "decline",
+        "publish", "unpublish", "unarchive", "restore", "undelete", "revert", "rollback", "cancel", "reopen",
+        "enable", "disable", "activate", "deactivate", "toggle", "unspam", "unhide", "unpin", "unstar",
+        "unflag", "unfavorite", "markread", "markasread", "markallread", "revoke", "unmute", "duplicate",
+        "uninstall", "suspend", "impersonate", "resend", "addtocart", "addtobasket", "addtowishlist",
+        "löschen", "loeschen", "entfernen", "supprimer", "eliminar", "borrar", "excluir", "elimina",
+        "verwijderen", "удалить", "削除", "删除",
+    ]
+    /// Verbs that are also nouns, as in `/block/12`.
+    static let ambiguousVerbs: Set<String> = [
+        "vote", "like", "follow", "subscribe", "lock", "block", "accept", "close", "resolve", "flag", "spam",
+        "hide", "pin", "sticky", "star", "favorite", "favourite", "bookmark", "mark", "reset", "clear",
+        "join", "leave", "mute", "clone", "move", "merge", "patrol", "restart", "empty",
+    ]
+    /// Verbs that act only as the value of an action parameter. An editor often takes a lock.
+    static let parameterVerbs: Set<String> = ["edit", "save", "update", "add", "watch", "install", "send"]
+    /// What may follow a verb without a separator, as in `editcomment`.
+    static let objects: Set<String> = [
+        "all", "post", "comment", "item", "user", "entry", "file", "page", "thread", "topic", "message",
+        "read", "patrolled", "cart",
+    ]
+
+    static let logouts: Set<String> = [
+        "logout", "logoff", "signout", "signoff", "logmeout", "userlogout", "dologout", "abmelden",
+        "ausloggen", "deconnexion", "déconnexion", "sedéconnecter", "cerrarsesion", "cerrarsesión",
+        "uitloggen", "wyloguj", "выйти", "ログアウト", "退出登录", "登出", "로그아웃",
+    ]
+
+    /// Parameters whose value says what to do. So does any whose name ends in `action`.
+    static let actionParameters: Set<String> = [
+        "act", "a", "sa", "do", "op", "operation", "cmd", "command", "mode", "task", "method", "func",
+        "route", "r",
+    ]
+    static let searchParameters: Set<String> = ["q", "s", "query", "search", "keyword", "keywords", "term"]
+    /// Parameters that choose a view of a page.
+    static let viewParameters: Set<String> = [
+        "page", "paged", "pg", "offset", "start", "limit", "perpage", "sort", "order", "orderby", "dir",
+        "lang", "v", "version", "tab",
+    ]
+
+    /// A parameter whose name has one of these protects against cross-site request forgery.
+    static let csrfParts: [String] = [
+        "csrf", "xsrf", "nonce", "authenticitytoken", "formtoken", "requesttoken", "verificationtoken",
+        "securitytoken", "atltoken",
+    ]
+    static let csrfNames: Set<String> = [
+        "sesskey", "sectok", "formhash", "formkey", "mypostkey", "logoutkey", "logouthash", "sesc", "crumb",
+    ]
+    /// Tokens that are evidence only beside a verb.
+    static let weakTokens: Set<String> = ["hash", "auth", "key", "t", "signature", "sig"]
+
+    static let downloadWords: Set<String> = [
+        "download", "downloads", "attachment", "attachments", "export", "file", "files", "media", "expires",
+        "expiry", "exp", "signature", "sig",
+    ]
+    static let scriptExtensions: Set<String> = [
+        "", "php", "asp", "aspx", "ashx", "jsp", "jspa", "do", "action", "cgi", "pl", "py", "cfm", "html",
+        "htm",
+    ]
+    /// Folders whose pages are named after their subject.
+    static let subjectFolders: Set<String> = [
+        "howto", "faq", "reference", "guide", "guides", "tutorial", "tutorials", "glossary", "commands",
+        "tag", "tags", "category", "topic", "topics", "questions", "man", "sql",
+    ]
+    /// As those, but also where an application may be installed.
+    static let manualFolders: Set<String> = [
+        "docs", "doc", "documentation", "manual", "help", "wiki", "blog",
+    ]
+    static let accountFolders: Set<String> = ["account", "accounts", "user", "users", "session", "sessions"]
+
+    static func isVerb(_ word: String) -> Bool {
+        certainVerbs.contains(word) || ambiguousVerbs.contains(word)
+    }
+
+    /// Whether the value of an action parameter, such as `trash`, `deleteComment` or `cart/remove`, acts.
+    static func isCommand(_ words: [String]) -> Bool {
+        func acts(_ word: String) -> Bool { isVerb(word) || parameterVerbs.contains(word) }
+        guard let first = words.first, let last = words.last else { return false }
+        if acts(first) || isVerb(last) || isVerb(words.joined()) { return true }
+        return first.indices.prefix(12).dropFirst(3).contains { split in
+            let (verb, rest) = (String(first[..<split]), String(first[split...]))
+            return acts(verb) && objects.contains(rest)
+                || verb.count > 4 && rest.count > 4 && certainVerbs.contains(verb)
+        }
+    }
+
+    /// The words of a name or a label, which end at anything but a letter and before an inner capital.
+    static func words(of text: some StringProtocol) -> [String] {
+        var words: [String] = []
+        var previous: Character?
+        for character in text.prefix(80) {
+            defer { previous = character }
+            guard character.isLetter else { continue }
+            if previous?.isLetter != true || character.isUppercase && previous?.isLowercase == true {
+                words.append("")
+            }
+            words[words.count - 1] += character.lowercased()
+        }
+        return words
+    }
+
+    /// Whether a path segment or a value is a number, a UUID or a hash.
+    static func isIdentifier(_ text: some StringProtocol) -> Bool {
+        let isNumber: Bool = text.allSatisfy { $0.isASCII && $0.isNumber }
+        return !text.isEmpty
+            && (isNumber
+                || text.count >= 7 && text.contains(where: \.isNumber)
+                    && text.allSatisfy { $0.isHexDigit || $0 == "-" })
+    }
+}

@@ -1,0 +1,131 @@
+import MocraFastPath
+
+/// Tells which links of one page change something when they are fetched.
+struct LinkEvidence {
+    enum Kind: String {
+        case logout = "logs out"
+        case verb = "names an action"
+        case token = "has a one-time token"
+        case markup = "needs a script or a confirmation"
+    }
+
+    /// What the elements that link to one URL say.
+    private struct Label {
+        /// The words of each text, without what follows in brackets.
+        var texts: [[String]] = []
+        /// Whether any is an ordinary link. `data-method` often deletes what such a link shows.
+        var isPlain: Bool = false
+        var isButton: Bool = false
+    }
+
+    private static let anchors: HTMLSelector = HTMLSelector(literal: "a[href], area[href]")
+    private static let methodAttributes: [String] = ["data-method", "data-turbo-method", "data-ajax-method"]
+    private static let actingAttributes: [String] = [
+        "data-confirm", "data-turbo-confirm", "data-ajax-confirm", "hx-confirm", "hx-post", "hx-put",
+        "hx-patch", "hx-delete",
+    ]
+    /// Fewer links show no pattern.
+    private static let linksMin: Int = 3
+
+    private let page: WebURL
+    private var labels: [WebURL: Label] = [:]
+    private var targets: [WebURL: LinkTarget] = [:]
+    /// How many links have a token: by its name, and by its name and value.
+    private var tokens: [String: Int] = [:]
+    /// How many links differ only in the segment before their verb, by the rest of their paths.
+    private var rows: [[String]: Int] = [:]
+    /// The distinct links to the page's host.
+    private var ownLinks: Int = 0
+
+    /// - Parameter links: Those that are to be followed, without fragments that are no routes.
+    init(_ response: borrowing Response, links: [WebURL]) {
+        page = response.url.canonicalView
+        if response.isHTML {
+            let document: HTMLDocument = response.document
+            let base: WebURL? = document.baseURL
+            for anchor in document.css(Self.anchors).nodes {
+                guard let url = document.resolve(anchor["href"] ?? "", against: base) else { continue }
+                Self.add(anchor, to: &labels[url.canonicalView, default: Label()])
+            }
+        }
+        for url in Set(labels.keys).union(links) where url.host == page.host {
+            let target = LinkTarget(url)
+            (targets[url], ownLinks) = (target, ownLinks + 1)
+            for token in target.parameters where token.isCSRFToken || token.name == "token" {
+                tokens[token.name, default: 0] += 1
+                tokens["\(token.name)=\(token.value)", default: 0] += 1
+            }
+            if let row = Self.row(of: target) { rows[row, default: 0] += 1 }
+        }
+    }
+
+    /// Nil for a link that only reads.
+    func evidence(for url: WebURL, isAsset: Bool) -> Kind? {
+        guard url != page else { return nil }
+        let (target, label) = (targets[url] ?? LinkTarget(url), labels[url])
+        let texts: [[String]] = label?.texts ?? []
+        let saysLogout: Bool = texts.contains { ActionWords.logouts.contains($0.joined()) }
+        if target.hasLogoutParameter { return .logout }
+        if target.hasLogoutPath || saysLogout && !target.isFile,
+            !target.isAboutItsName(isLabelled: saysLogout || texts.allSatisfy(\.isEmpty))
+        {
+            return .logout
+        }
+        let saysVerb: Bool = texts.contains {
+            $0.count <= 3 && $0.prefix(1).contains(where: ActionWords.isVerb)
+        }
+        if target.hasActionParameter || hasVerb(target, url, label, saysVerb: saysVerb) { return .verb }
+        if label?.isPlain == false { return .markup }
+        return !isAsset && hasToken(target, saysVerb: saysVerb) ? .token : nil
+    }
+
+    private func hasVerb(_ target: LinkTarget, _ url: WebURL, _ label: Label?, saysVerb: Bool) -> Bool {
+        if target.hasVerbAfterIdentifier { return true }
+        // `/tag/delete` may link to its second page.
+        if let verb = target.verbBeforeIdentifier, !LinkTarget(page).segments.contains(verb) {
+            let isIcon: Bool = label?.texts.allSatisfy(\.isEmpty) == true && url.query != nil
+            if ActionWords.certainVerbs.contains(verb) || isIcon || label?.texts.contains([verb]) == true {
+                return true
+            }
+        }
+        // After a name, a verb acts on a button, or in each row of a table.
+        guard let row = Self.row(of: target), !target.isAboutItsName(isLabelled: false) else { return false }
+        return label?.isButton == true && saysVerb || rows[row] ?? 0 >= Self.linksMin
+    }
+
+    private func hasToken(_ target: LinkTarget, saysVerb: Bool) -> Bool {
+        func isCommon(_ key: String) -> Bool {
+            let count: Int = tokens[key] ?? 0
+            return count >= Self.linksMin && 2 * count > ownLinks
+        }
+        let hasVerb: Bool = saysVerb || target.lastVerb != nil
+        return target.parameters.contains { token in
+            guard token.value.utf8.count >= 6, !isCommon("\(token.name)=\(token.value)") else { return false }
+            if token.isCSRFToken { return saysVerb && !target.isFile || !target.onlyReads }
+            if token.name == "token" { return hasVerb || !target.onlyReads && !isCommon(token.name) }
+            return hasVerb && ActionWords.weakTokens.contains(token.name)
+        }
+    }
+
+    /// The path of `/users/ann/ban` without `ann`.
+    private static func row(of target: LinkTarget) -> [String]? {
+        guard target.segments.count >= 3, let verb = target.lastVerb else { return nil }
+        return target.segments.dropLast(2) + [verb]
+    }
+
+    private static func add(_ anchor: HTMLNode, to label: inout Label) {
+        let method: String = methodAttributes.lazy.compactMap { anchor[$0] }.first ?? "get"
+        let acts: Bool =
+            method.lowercased() != "get" || actingAttributes.contains { anchor[$0] != nil }
+            || anchor["onclick"]?.lowercased().contains("confirm") == true
+        if !acts { label.isPlain = true }
+        let style: [String] = ["class", "role", "rel"].flatMap { ActionWords.words(of: anchor[$0] ?? "") }
+        if style.contains(where: ["btn", "button", "danger", "nofollow"].contains) { label.isButton = true }
+        let text: String = anchor.meteredText
+        let name: String =
+            text.contains(where: \.isLetter) ? text : anchor["aria-label"] ?? anchor["title"] ?? ""
+        if label.texts.count < 4 {
+            label.texts.append(ActionWords.words(of: name.prefix { !"([".contains($0) }))
+        }
+    }
+}

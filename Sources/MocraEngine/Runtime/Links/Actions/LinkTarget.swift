@@ -1,0 +1,154 @@
+import MocraFastPath
+
+/// A link's URL as words, and what they say about a request for it.
+struct LinkTarget {
+    struct Parameter {
+        /// The words of its name, and those joined.
+        let words: [String]
+        let name: String
+        let value: String
+
+        var isCSRFToken: Bool {
+            ActionWords.csrfNames.contains(name) || ActionWords.csrfParts.contains { name.contains($0) }
+        }
+
+        var namesAction: Bool { name.hasSuffix("action") || ActionWords.actionParameters.contains(name) }
+    }
+
+    /// Decoded. A route after `#` continues the path.
+    let segments: [String]
+    let parameters: [Parameter]
+    /// The words of the last segment, without its extension.
+    let name: [String]
+    /// Whether the path ends like a file that no program serves.
+    let isFile: Bool
+    private let hasExtension: Bool
+
+    init(_ url: WebURL) {
+        let route: [Substring] = (url.route ?? "").split(separator: "?", maxSplits: 1)
+        let path: Substring = url.path + "/" + (route.first ?? "").drop { $0 == "#" || $0 == "!" }
+        segments = path.split(separator: "/").map { PercentEncoding.decoded($0.prefix { $0 != ";" }) }
+        let queries: [Substring] = [url.query ?? ""] + route.dropFirst()
+        parameters = queries.flatMap { $0.split { $0 == "&" || $0 == ";" } }.map { pair in
+            let key: Substring = pair.prefix { $0 != "=" }
+            let words: [String] = ActionWords.words(of: key.formDecoded)
+            return Parameter(
+                words: words, name: words.joined(), value: pair[key.endIndex...].dropFirst().formDecoded)
+        }
+        let last: String = segments.last ?? ""
+        let dot: String.Index = last.lastIndex(of: ".") ?? last.endIndex
+        name = ActionWords.words(of: last[..<dot])
+        hasExtension = dot != last.endIndex
+        let ending: String = last[dot...].dropFirst().lowercased()
+        isFile =
+            ending.count <= 5 && ending.contains(where: \.isLetter)
+            && !ActionWords.scriptExtensions.contains(ending) && !ActionWords.logouts.contains(ending)
+    }
+
+    // MARK: Logging out
+
+    var hasLogoutParameter: Bool {
+        parameters.contains { parameter in
+            if ActionWords.logouts.contains(parameter.name) {
+                return !["0", "false", "no"].contains(parameter.value)
+            }
+            let isSpecialPage: Bool = parameter.name == "title" && parameter.value.contains(":")
+            return (parameter.namesAction || isSpecialPage)
+                && Self.endsInLogout(ActionWords.words(of: parameter.value))
+        }
+    }
+
+    var hasLogoutPath: Bool {
+        guard !isFile, let last = segments.last else { return false }
+        if last.contains(":") || last.contains(".") && !last.contains("-"),
+            Self.endsInLogout(ActionWords.words(of: last))
+        {
+            return true
+        }
+        // A token may follow, as in `/logout/5f3a9c1e`.
+        let folder: String? = ActionWords.isIdentifier(last) ? segments.dropLast().last : nil
+        return ActionWords.logouts.contains(
+            folder.map { ActionWords.words(of: $0).joined() } ?? name.joined())
+    }
+
+    /// Whether it is a page about its name, such as `/docs/api/logout`.
+    ///
+    /// - Parameter isLabelled: Whether the link's text says to log out.
+    func isAboutItsName(isLabelled: Bool) -> Bool {
+        let folders: [String] = segments.dropLast().map { ActionWords.words(of: $0).joined() }
+        guard let parent = folders.last, !ActionWords.accountFolders.contains(parent),
+            segments.last?.contains(":") != true
+        else { return false }
+        if folders.contains(where: ActionWords.subjectFolders.contains) { return true }
+        return folders.contains(where: ActionWords.manualFolders.contains)
+            && (folders.count > 1 || !isLabelled || segments.last?.first?.isUppercase == true)
+    }
+
+    private static func endsInLogout(_ words: [String]) -> Bool {
+        (1...2).contains { ActionWords.logouts.contains(words.suffix($0).joined()) }
+    }
+
+    // MARK: Verbs
+
+    /// As in `?action=trash` or `?delete_id=3`.
+    var hasActionParameter: Bool {
+        parameters.contains { parameter in
+            if parameter.namesAction { return ActionWords.isCommand(ActionWords.words(of: parameter.value)) }
+            if ["", "0", "false", "no"].contains(parameter.value) { return false }
+            return ActionWords.certainVerbs.contains(parameter.name)
+                || ["vote", "like"].contains(parameter.name)
+                || parameter.words.count == 2 && ["delete", "del", "remove"].contains(parameter.words[0])
+                    && (parameter.words[1] == "id" || ActionWords.objects.contains(parameter.words[1]))
+        }
+    }
+
+    /// As in `/posts/12/delete`, but not after a date.
+    var hasVerbAfterIdentifier: Bool {
+        segments.indices.dropFirst().contains { index in
+            guard ActionWords.isIdentifier(segments[index - 1]), verb(at: index) != nil else { return false }
+            return !segments[..<index].suffix(3).indices.dropLast().contains {
+                segments[$0].count == 4 && (1990...2099).contains(Int(segments[$0]) ?? 0)
+                    && segments[$0 + 1].count == 2 && (1...12).contains(Int(segments[$0 + 1]) ?? 0)
+            }
+        }
+    }
+
+    /// The verb of `/delete/12` or `/delete.php?id=12`.
+    var verbBeforeIdentifier: String? {
+        let hasIdentifier: Bool = parameters.contains {
+            ActionWords.isIdentifier($0.value) && !ActionWords.viewParameters.contains($0.name)
+                && ($0.name.hasSuffix("id") || ActionWords.objects.contains($0.name))
+        }
+        if hasIdentifier, let lastVerb { return lastVerb }
+        return segments.indices.dropLast().lazy.filter { ActionWords.isIdentifier(segments[$0 + 1]) }
+            .compactMap(verb).first
+    }
+
+    var lastVerb: String? { segments.indices.last.flatMap(verb) }
+
+    /// The verb that a segment consists of. Hyphens make a title, such as `remove-a-user`.
+    private func verb(at index: Int) -> String? {
+        let isLast: Bool = index == segments.count - 1
+        guard !isLast || !isFile else { return nil }
+        let words: [String] = isLast ? name : ActionWords.words(of: segments[index])
+        if ActionWords.isVerb(words.joined()), !segments[index].contains(where: \.isNumber) {
+            return words.joined()
+        }
+        let isScript: Bool = isLast && hasExtension && !segments[index].contains(".htm")
+        guard (2...3).contains(words.count), isScript || words.count == 2 && !segments[index].contains("-")
+        else { return nil }
+        return [words[0], words[words.count - 1]].first(where: ActionWords.certainVerbs.contains)
+    }
+
+    // MARK: Tokens
+
+    /// Whether a token in it only grants access to a file, a search or another view of a list.
+    var onlyReads: Bool {
+        let values: [String] = parameters.filter(\.namesAction).flatMap { ActionWords.words(of: $0.value) }
+        let words: [String] = segments.flatMap { ActionWords.words(of: $0) } + parameters.map(\.name) + values
+        if isFile || words.contains(where: ActionWords.downloadWords.contains) { return true }
+        let others: [Parameter] = parameters.filter { !$0.isCSRFToken && $0.name != "token" }
+        return words.contains("search") || others.contains { ActionWords.searchParameters.contains($0.name) }
+            || !others.isEmpty && others.allSatisfy { ActionWords.viewParameters.contains($0.name) }
+    }
+}
