@@ -5,7 +5,7 @@ public enum BrokerKind: String, Sendable, CaseIterable {
 }
 
 /// The values of `channel_config.backend` that share work between nodes.
-public enum SharedChannelBackend: String, Sendable, CaseIterable {
+package enum SharedChannelBackend: String, Sendable, CaseIterable {
     case kafka
     case nats
     /// The Raft cluster places each run on one node.

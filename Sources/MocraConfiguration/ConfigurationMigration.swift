@@ -1,9 +1,9 @@
 /// Converts a configuration file of the Rust mocra (0.3, 0.4).
-public struct ConfigurationMigration: Sendable {
+package struct ConfigurationMigration: Sendable {
     /// The new file, in TOML.
-    public private(set) var text = ""
+    package private(set) var text = ""
     /// The keys that were dropped, one per line, each with its position and the reason or replacement.
-    public private(set) var dropped: [String] = []
+    package private(set) var dropped: [String] = []
 
     /// Keys that exist in both programs with different meanings.
     private static let others = [
@@ -18,7 +18,7 @@ public struct ConfigurationMigration: Sendable {
     /// Reads a file.
     ///
     /// Errors: `FileFaults` for one that cannot be read, or is not TOML.
-    public init(path: String) throws(FileFaults) {
+    package init(path: String) throws(FileFaults) {
         self.init(try ConfigurationFile(path: path))
     }
 

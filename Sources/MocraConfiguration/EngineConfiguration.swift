@@ -19,7 +19,7 @@ public struct EngineConfiguration: Sendable, Equatable {
     public var limits = LimitsConfiguration()
     public var warmup = WarmupConfiguration()
     public var scheduler = SchedulerConfiguration()
-    public var eventBus = EventBusConfiguration()
+    package var eventBus = EventBusConfiguration()
     public var logger = LoggerConfiguration()
     public var telemetry = TelemetryConfiguration()
     public var csv = CSVConfiguration()
@@ -267,7 +267,7 @@ public enum ChannelBackend: String, Sendable, CaseIterable {
 }
 
 /// When a commit is acknowledged.
-public enum SyncMode: String, Sendable, CaseIterable {
+package enum SyncMode: String, Sendable, CaseIterable {
     /// After fsync: it survives a crash of the machine.
     case fsync
     /// After the write to the kernel: it survives a crash of the process.
@@ -276,7 +276,7 @@ public enum SyncMode: String, Sendable, CaseIterable {
 
 /// Section `store`.
 public struct StoreConfiguration: Sendable, Equatable {
-    public var syncMode = SyncMode.fsync
+    package var syncMode = SyncMode.fsync
     /// The size of RocksDB's block cache. Units: MiB.
     ///
     /// Until it is set, a run derives the size from its CPUs and memory.
@@ -308,7 +308,7 @@ public struct ChannelConfiguration: Sendable, Equatable {
     /// The number of messages that a queue holds before its producer must wait.
     public var capacity = 1_024
     /// Set if the key `backend` is "kafka", "nats" or "raft". The property `backend` is then `.rocksdb`.
-    public var sharedBackend: SharedChannelBackend?
+    package var sharedBackend: SharedChannelBackend?
     /// Bytes of broker messages that a queue holds before its producer must wait.
     public var capacityBytes = 64 << 20
     /// The encoding of the envelopes that the node publishes.

@@ -1,40 +1,40 @@
 // A configuration file's values and their positions, independent of TOML or YAML.
 
 /// A line and a column in a file, both counted from 1.
-public struct FilePlace: Sendable, Hashable, Comparable {
-    public var line: Int
-    public var column: Int
+package struct FilePlace: Sendable, Hashable, Comparable {
+    package var line: Int
+    package var column: Int
 
-    public init(line: Int, column: Int) {
+    package init(line: Int, column: Int) {
         self.line = line
         self.column = column
     }
 
-    public static func < (left: FilePlace, right: FilePlace) -> Bool {
+    package static func < (left: FilePlace, right: FilePlace) -> Bool {
         (left.line, left.column) < (right.line, right.column)
     }
 }
 
 /// One error in a file.
-public struct FileFault: Error, Sendable, Equatable, CustomStringConvertible {
+package struct FileFault: Error, Sendable, Equatable, CustomStringConvertible {
     /// The file's path, or the name of an environment variable.
-    public var file: String
+    package var file: String
     /// Its line is 0 if the error has no position.
-    public var place: FilePlace
+    package var place: FilePlace
     /// The key's path, such as `modules[0].nodes[1].fields.price`; empty for the whole file.
-    public var key: String
+    package var key: String
     /// What was found, what is accepted.
-    public var message: String
+    package var message: String
 
     /// `file:line: key: message`, in one line.
-    public var description: String {
+    package var description: String {
         "\(file)\(place.line > 0 ? ":\(place.line)" : ""): \(key.isEmpty ? "" : key + ": ")\(message)"
     }
 }
 
 /// All errors in a file, in order.
 public struct FileFaults: Error, Sendable, Equatable, CustomStringConvertible {
-    public var faults: [FileFault]
+    package var faults: [FileFault]
 
     /// One line per error.
     public var description: String { faults.map(\.description).joined(separator: "\n") }

@@ -31,7 +31,7 @@ public struct APIConfiguration: Sendable, Equatable {
 }
 
 /// What happens to a dispatch while the run queue is full.
-public enum OverflowPolicy: String, Sendable, CaseIterable {
+package enum OverflowPolicy: String, Sendable, CaseIterable {
     /// The caller waits for a free slot.
     case queue
     /// It is refused, with the time after which to retry.
@@ -42,7 +42,7 @@ public enum OverflowPolicy: String, Sendable, CaseIterable {
 
 /// Section `limits`.
 public struct LimitsConfiguration: Sendable, Equatable {
-    public var overflowPolicy = OverflowPolicy.queue
+    package var overflowPolicy = OverflowPolicy.queue
     /// Maximum queued runs.
     public var maxQueueDepth = 1_024
     /// How long a readiness result is cached. Units: milliseconds.
@@ -105,13 +105,13 @@ public struct SchedulerConfiguration: Sendable, Equatable {
 }
 
 /// Section `event_bus`.
-public struct EventBusConfiguration: Sendable, Equatable {
+package struct EventBusConfiguration: Sendable, Equatable {
     /// The maximum number of events queued for one listener.
-    public var capacity = 1_024
+    package var capacity = 1_024
     /// Maximum concurrent readers of a node's events.
-    public var concurrency = 64
+    package var concurrency = 64
 
-    public init() {}
+    package init() {}
 }
 
 /// The minimum severity of a node's log lines.

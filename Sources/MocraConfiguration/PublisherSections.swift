@@ -1,5 +1,5 @@
 /// How the `Signature-Agent` header is written.
-public enum SignatureAgentForm: String, Sendable, CaseIterable {
+package enum SignatureAgentForm: String, Sendable, CaseIterable {
     /// `sig1="https://bot.example"`, as current drafts require.
     case dictionary
     /// `"https://bot.example"`, for verifiers that implement earlier drafts.
@@ -13,7 +13,7 @@ public struct IdentityConfiguration: Sendable, Equatable {
     /// The accounts whose runs are signed, as names or prefixes such as `team-*`. A run without an account
     /// always is.
     public var accounts: [String] = []
-    public var signatureAgent = SignatureAgentForm.dictionary
+    package var signatureAgent = SignatureAgentForm.dictionary
     /// How long one signature serves the requests to an authority. Units: milliseconds.
     public var reuseMs = 240_000
 

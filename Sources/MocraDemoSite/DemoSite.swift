@@ -11,7 +11,7 @@ import Synchronization
 ///
 /// Ownership: holds its sockets and threads until `shutdown()`.
 /// Isolation: any thread.
-public final class DemoSite: Sendable {
+package final class DemoSite: Sendable {
     private struct Running {
         var group: MultiThreadedEventLoopGroup
         var servers: [any Channel]
@@ -21,11 +21,11 @@ public final class DemoSite: Sendable {
     private let state: SiteState
     private let running: Mutex<Running?>
     /// The port of all hosts.
-    public let port: Int
+    package let port: Int
     /// The host addresses from `127.0.0.1`, or the names that share them, without the extra ports.
-    public let hosts: [String]
+    package let hosts: [String]
     /// The names' addresses in hosts(5) format; empty if the hosts are addresses.
-    public let hostsFile: String
+    package let hostsFile: String
 
     private init(state: SiteState, _ configuration: DemoSiteConfiguration, running: Running) {
         self.state = state
@@ -45,7 +45,7 @@ public final class DemoSite: Sendable {
     /// Errors: a value out of range, a port that is taken or not permitted, a log file that cannot be
     /// written.
     /// Complexity: O(pages), to compute `truth`.
-    public static func start(_ configuration: DemoSiteConfiguration) async throws(DemoSiteError) -> DemoSite {
+    package static func start(_ configuration: DemoSiteConfiguration) async throws(DemoSiteError) -> DemoSite {
         if let problem = configuration.problem() { throw .invalidConfiguration(problem) }
         let log = try RequestLog(path: configuration.logPath)
         let listeners: [LoopbackListener]
@@ -74,24 +74,24 @@ public final class DemoSite: Sendable {
     }
 
     /// The index of the first host. It leads to all other sites.
-    public var startURL: String { state.truth.startURLs[0] }
+    package var startURL: String { state.truth.startURLs[0] }
 
     /// What a correct crawl from all of `truth.startURLs` finds.
-    public var truth: DemoTruth { state.truth }
+    package var truth: DemoTruth { state.truth }
 
     /// The first million requests, in the order in which they were served.
-    public var requestLog: [DemoRequest] { state.log.snapshot().requests }
+    package var requestLog: [DemoRequest] { state.log.snapshot().requests }
 
     /// Requests that came after the log was full.
-    public var requestsDropped: Int { state.log.snapshot().dropped }
+    package var requestsDropped: Int { state.log.snapshot().dropped }
 
     /// Resets the attempt counters, so that pages that recovered fail again.
-    public func resetAttempts() {
+    package func resetAttempts() {
         state.resetAttempts()
     }
 
     /// Closes all sockets, ends the threads and completes the log file. A second call does nothing.
-    public func shutdown() async {
+    package func shutdown() async {
         let taken = running.withLock { running -> Running? in
             defer { running = nil }
             return running

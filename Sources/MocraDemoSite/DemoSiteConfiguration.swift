@@ -1,5 +1,5 @@
 /// Which web the demo site serves.
-public enum Scenario: String, CaseIterable, Sendable, Codable {
+package enum Scenario: String, CaseIterable, Sendable, Codable {
     /// HTML pages with plain `a` links only; every page of every site is reachable, robots.txt allows all.
     /// The reachable set has exactly `pages` members.
     case plain
@@ -17,18 +17,18 @@ public enum Scenario: String, CaseIterable, Sendable, Codable {
 /// The demo site's delays.
 ///
 /// Units: in the names. Shorter delays speed up tests without changing the content.
-public struct DemoTiming: Sendable, Equatable {
+package struct DemoTiming: Sendable, Equatable {
     /// How long the slow page waits before its first byte.
-    public var slowFirstByteMs: Int
+    package var slowFirstByteMs: Int
     /// How long the body of the dripping page takes.
-    public var dripTotalMs: Int
+    package var dripTotalMs: Int
     /// `Crawl-delay` of the site that has one.
-    public var crawlDelaySeconds: Int
+    package var crawlDelaySeconds: Int
     /// `Retry-After` of the page that responds with 429.
-    public var retryAfterSeconds: Int
+    package var retryAfterSeconds: Int
 
     /// The defaults are 1.5 s, 2 s, 1 s and 1 s.
-    public init(
+    package init(
         slowFirstByteMs: Int = 1500, dripTotalMs: Int = 2000, crawlDelaySeconds: Int = 1,
         retryAfterSeconds: Int = 1
     ) {
@@ -40,32 +40,32 @@ public struct DemoTiming: Sendable, Equatable {
 }
 
 /// What a demo site is started with. Equal configurations serve equal bytes, apart from port numbers.
-public struct DemoSiteConfiguration: Sendable, Equatable {
+package struct DemoSiteConfiguration: Sendable, Equatable {
     /// The port of all hosts; 0 takes one that is free on all of them.
-    public var port: Int
+    package var port: Int
     /// The number of hosts, 1 to 4,000. Their addresses are 127.0.0.1, 127.0.0.2 and so on.
-    public var hosts: Int
+    package var hosts: Int
     /// The number of named sites (`site1.test` and so on) that share the hosts, from `hosts` to 20,000. 0
     /// makes each host one site. Clients resolve the names with `DemoSite.hostsFile`.
-    public var names: Int
+    package var names: Int
     /// Further sites on 127.0.0.1, each on a port of its own (`port` + 1 …, or any free one), 0 to 16.
-    public var extraPorts: Int
+    package var extraPorts: Int
     /// The total number of ordinary HTML pages, from the number of sites to 10 million. It includes index
     /// pages, but not special pages or orphans.
-    public var pages: Int
+    package var pages: Int
     /// Decides sizes, texts and links.
-    public var seed: UInt64
-    public var scenario: Scenario
+    package var seed: UInt64
+    package var scenario: Scenario
     /// How many of the first sites take `timing.dripTotalMs` for each ordinary page.
-    public var slowSites: Int
+    package var slowSites: Int
     /// A JSON Lines file that also receives the request log. An existing file is replaced.
-    public var logPath: String?
+    package var logPath: String?
     /// Threads that serve, 1 to 64.
-    public var threads: Int
-    public var timing: DemoTiming
+    package var threads: Int
+    package var timing: DemoTiming
 
     /// The defaults serve 400 pages of `mixed` on eight hosts and one extra port.
-    public init(
+    package init(
         port: Int = 0, hosts: Int = 8, pages: Int = 400, seed: UInt64 = 1, scenario: Scenario = .mixed,
         logPath: String? = nil, extraPorts: Int = 1, threads: Int = 1, timing: DemoTiming = DemoTiming(),
         names: Int = 0, slowSites: Int = 0
@@ -118,7 +118,7 @@ public struct DemoSiteConfiguration: Sendable, Equatable {
 }
 
 /// Why a demo site did not start.
-public enum DemoSiteError: Error, Sendable, Equatable, CustomStringConvertible {
+package enum DemoSiteError: Error, Sendable, Equatable, CustomStringConvertible {
     case invalidConfiguration(String)
     case portTaken(host: String, port: Int)
     case noPermission(host: String, port: Int)
@@ -130,7 +130,7 @@ public enum DemoSiteError: Error, Sendable, Equatable, CustomStringConvertible {
     case system(operation: String, reason: String)
 
     /// One line: what, where, what to do.
-    public var description: String {
+    package var description: String {
         switch self {
         case .invalidConfiguration(let problem):
             "demo site: \(problem)"

@@ -5,55 +5,55 @@
 /// Shape: lists are sorted and without repeats; URLs are absolute and canonical. No URL is in two of
 /// `reachable`, `redirects`, `errors`, `disallowed`, `sitemapOnly`, `nonHTML`, `broken` and
 /// `beyondRedirectLimit`.
-public struct DemoTruth: Sendable, Codable, Equatable {
+package struct DemoTruth: Sendable, Codable, Equatable {
     /// One redirecting URL that the crawl requests.
-    public struct Redirect: Sendable, Codable, Equatable {
-        public var url: String
+    package struct Redirect: Sendable, Codable, Equatable {
+        package var url: String
         /// The absolute, canonical form of the Location field.
-        public var location: String
-        public var status: Int
+        package var location: String
+        package var status: Int
     }
 
     /// A URL whose final response, after all retries, is an error.
-    public struct Failure: Sendable, Codable, Equatable {
-        public var url: String
-        public var status: Int
+    package struct Failure: Sendable, Codable, Equatable {
+        package var url: String
+        package var status: Int
     }
 
     /// A URL that succeeds after `after` failures. It is also in `reachable`.
-    public struct Heal: Sendable, Codable, Equatable {
-        public var url: String
-        public var after: Int
+    package struct Heal: Sendable, Codable, Equatable {
+        package var url: String
+        package var after: Int
     }
 
     /// A URL whose response violates HTTP, and how. The crawl must report a failure and continue.
-    public struct Broken: Sendable, Codable, Equatable {
-        public var url: String
-        public var kind: String
+    package struct Broken: Sendable, Codable, Equatable {
+        package var url: String
+        package var kind: String
     }
 
-    public var startURLs: [String]
+    package var startURLs: [String]
     /// Every URL that responds with 200 and HTML, after redirects and retries.
-    public var reachable: [String]
-    public var redirects: [Redirect]
-    public var errors: [Failure]
-    public var heals: [Heal]
+    package var reachable: [String]
+    package var redirects: [Redirect]
+    package var errors: [Failure]
+    package var heals: [Heal]
     /// Linked, or a redirect's target, but forbidden by robots.txt: must not be requested.
-    public var disallowed: [String]
+    package var disallowed: [String]
     /// Named by a sitemap only: reached if, and only if, the crawl reads sitemaps.
-    public var sitemapOnly: [String]
+    package var sitemapOnly: [String]
     /// Prefixes of endless spaces of URLs, which `reachable` leaves out.
-    public var traps: [String]
+    package var traps: [String]
     /// Prefixes that must never be requested: found in comments, in scripts, in files that are not HTML, or
     /// as images and style sheets.
-    public var forbidden: [String]
+    package var forbidden: [String]
     /// Linked URLs that respond with 200 and a type other than HTML.
-    public var nonHTML: [String]
+    package var nonHTML: [String]
     /// `Crawl-delay` in seconds by host.
-    public var crawlDelay: [String: Int]
-    public var broken: [Broken]
+    package var crawlDelay: [String: Int]
+    package var broken: [Broken]
     /// URLs more than ten redirects away, which must not be reached.
-    public var beyondRedirectLimit: [String]
+    package var beyondRedirectLimit: [String]
 
     private enum CodingKeys: String, CodingKey {
         case startURLs = "start_urls"

@@ -3,20 +3,20 @@
 /// A media type and its `charset` parameter.
 ///
 /// Source: RFC 9110 section 8.3, and the MIME Sniffing Standard for leniency and for `sniffsAsHTML`.
-public struct ContentType: Sendable, Equatable {
+package struct ContentType: Sendable, Equatable {
     /// Type and subtype in lower case, without parameters: `text/html`.
-    public var essence: String
+    package var essence: String
     /// The first `charset` parameter, as it was written, without quotes; nil when missing or empty.
-    public var charset: String?
+    package var charset: String?
 
     /// A media type; the essence must be in lower case.
-    public init(essence: String, charset: String? = nil) {
+    package init(essence: String, charset: String? = nil) {
         self.essence = essence
         self.charset = charset
     }
 
     /// True for the media types whose pages are searched for links.
-    public var isHTML: Bool { essence == "text/html" || isXHTML }
+    package var isHTML: Bool { essence == "text/html" || isXHTML }
 
     /// True for XML of any kind.
     package var isXML: Bool {
@@ -45,7 +45,7 @@ public struct ContentType: Sendable, Equatable {
     /// Reads a Content-Type field.
     ///
     /// Errors: nil unless the field starts with a valid `type/subtype`.
-    public static func parse(_ field: String) -> ContentType? {
+    package static func parse(_ field: String) -> ContentType? {
         var field = field
         return field.withUTF8 { buffer in
             let bytes = unsafe buffer.span
@@ -61,7 +61,7 @@ public struct ContentType: Sendable, Equatable {
 
     /// True when a body without Content-Type begins as HTML does: the HTML rows of the MIME Sniffing
     /// Standard's table (section 7.1), after a UTF-8 byte order mark and white space.
-    public static func sniffsAsHTML(_ body: RawSpan) -> Bool {
+    package static func sniffsAsHTML(_ body: RawSpan) -> Bool {
         unsafe body.withUnsafeBytes { unsafe sniffsAsHTML(Span(_unsafeBytes: $0)) }
     }
 

@@ -81,17 +81,17 @@ public struct PageLink: Sendable, Equatable {
 
 /// Limits on the extraction from one page. Past a link limit, the links found so far are returned and marked
 /// as truncated.
-public struct ExtractionLimits: Sendable {
+package struct ExtractionLimits: Sendable {
     /// The maximum number of links.
-    public var linksMax: Int
+    package var linksMax: Int
     /// The maximum total length of the links' URLs. Each short link expands to include the base URL, so the
     /// page's size alone does not bound memory.
-    public var linkBytesMax: Int
+    package var linkBytesMax: Int
     /// The maximum length of the title. A longer one is cut at a character boundary.
-    public var titleBytesMax: Int
+    package var titleBytesMax: Int
 
     /// Creates the default limits, which ordinary pages stay far below.
-    public init(
+    package init(
         linksMax: Int = 100_000, linkBytesMax: Int = 32 << 20, titleBytesMax: Int = 1_024
     ) {
         precondition(linksMax >= 0 && linkBytesMax >= 0 && titleBytesMax >= 0, "a limit below nought")

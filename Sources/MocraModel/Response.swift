@@ -92,7 +92,7 @@ extension Response {
     }
 
     /// The parsed Content-Type, or nil if it is missing or invalid. Of several, the last valid one counts.
-    public var contentType: ContentType? { download.declaredType }
+    package var contentType: ContentType? { download.declaredType }
 
     /// Whether the body is HTML: by its media type, or by its first bytes if that is unknown or XML.
     public var isHTML: Bool { download.isHTML }

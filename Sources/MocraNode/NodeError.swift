@@ -1,7 +1,7 @@
-public import MocraEngine
+package import MocraEngine
 
 /// Why a node refused or failed an operation.
-public enum NodeError: Error, Sendable, Equatable {
+package enum NodeError: Error, Sendable, Equatable {
     /// The configuration is invalid, for example with two modules of one name or an invalid `cron`.
     case configuration(String)
     /// Its state could not be read or written.
@@ -27,7 +27,7 @@ public enum NodeError: Error, Sendable, Equatable {
 
 extension NodeError: CustomStringConvertible {
     /// One line with the cause and the remedy.
-    public var description: String {
+    package var description: String {
         switch self {
         case .configuration(let reason), .stuck(let reason), .state(let reason): reason
         case .store(let error): error.description

@@ -13,13 +13,13 @@ import Synchronization
 /// Isolation: any thread; a call may block for as long as the disk or the reader takes, so not on a ring
 /// loop.
 /// Ownership: owns its descriptor, except standard output, which `close` leaves open.
-public final class JSONLinesFile: Sendable {
+package final class JSONLinesFile: Sendable {
     /// The path as given; `-` is standard output.
-    public let path: String
+    package let path: String
     /// The size of the write buffer.
-    public let bufferBytes: Int
+    package let bufferBytes: Int
     /// How long the reader of a pipe may take nothing; nil waits forever.
-    public let stallTimeoutMs: Int?
+    package let stallTimeoutMs: Int?
 
     private struct State {
         var descriptor: Int32
@@ -50,7 +50,7 @@ public final class JSONLinesFile: Sendable {
     /// the old contents, so a failed start leaves them intact.
     ///
     /// Errors: `SinkError.cannotOpen`, also for a directory, or to replace another process's open output.
-    public convenience init(
+    package convenience init(
         path: String, appending: Bool = false, bufferBytes: Int = 256 << 10, stallTimeoutMs: Int? = nil
     ) throws(SinkError) {
         try self.init(
@@ -113,7 +113,7 @@ public final class JSONLinesFile: Sendable {
     /// Appends lines contiguously and in order, adding a final line feed if it is missing.
     ///
     /// Errors: `SinkError`, possibly for lines that an earlier call buffered.
-    public func write(_ lines: [UInt8]) throws(SinkError) {
+    package func write(_ lines: [UInt8]) throws(SinkError) {
         guard let last = lines.last else { return }
         try state.withLock { state throws(SinkError) in
             if let failure = state.failure { throw failure }
@@ -174,7 +174,7 @@ public final class JSONLinesFile: Sendable {
     }
 
     /// Writes the buffered lines.
-    public func flush() throws(SinkError) {
+    package func flush() throws(SinkError) {
         try state.withLock { state throws(SinkError) in
             if let failure = state.failure { throw failure }
             try drain(&state)
@@ -184,7 +184,7 @@ public final class JSONLinesFile: Sendable {
     /// Writes the buffered lines and syncs the file.
     ///
     /// Returns: the file's length, or nil if it is not a regular file.
-    public func commit() throws(SinkError) -> UInt64? {
+    package func commit() throws(SinkError) -> UInt64? {
         try state.withLock { state throws(SinkError) in
             if let failure = state.failure { throw failure }
             try replace(&state)
@@ -208,7 +208,7 @@ public final class JSONLinesFile: Sendable {
     ///
     /// Errors: `changed` when the file is shorter than that, or no regular file; `cannotOpen` while another
     /// process writes it.
-    public func rewind(to length: UInt64) throws(SinkError) {
+    package func rewind(to length: UInt64) throws(SinkError) {
         try state.withLock { state throws(SinkError) in
             if let failure = state.failure { throw failure }
             precondition(state.pending.isEmpty, "a file is rewound before it is written")
@@ -226,7 +226,7 @@ public final class JSONLinesFile: Sendable {
     /// Flushes and closes the output. Later calls do nothing.
     ///
     /// Errors: includes those that a network file system defers until close. The descriptor is always closed.
-    public func close() throws(SinkError) {
+    package func close() throws(SinkError) {
         try state.withLock { state throws(SinkError) in
             guard state.descriptor >= 0 else { return }
             var failure = state.failure

@@ -6,14 +6,14 @@ import FoundationEssentials
 ///
 /// The value is encoded on creation, so an error reaches the caller rather than a sink. Keys are sorted and
 /// slashes are not escaped, so equal values give equal bytes. Dates are ISO 8601, and data is base64.
-public struct EncodedJSON: JSONRepresentable, Equatable {
+package struct EncodedJSON: JSONRepresentable, Equatable {
     /// The JSON text, one line.
-    public let bytes: [UInt8]
+    package let bytes: [UInt8]
 
     /// Encodes `value`.
     ///
     /// Errors: `JSONEncodingError` for NaN or infinity, or if the value's own `encode` throws.
-    public init(_ value: some Encodable) throws(JSONEncodingError) {
+    package init(_ value: some Encodable) throws(JSONEncodingError) {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
         encoder.dateEncodingStrategy = .iso8601
@@ -25,7 +25,7 @@ public struct EncodedJSON: JSONRepresentable, Equatable {
     }
 
     /// Writes the text as it is.
-    public func writeJSON(to writer: inout JSONWriter) { writer.raw(bytes.span) }
+    package func writeJSON(to writer: inout JSONWriter) { writer.raw(bytes.span) }
 }
 
 /// Why a value cannot be encoded as JSON.

@@ -6,18 +6,18 @@ import Synchronization
 ///
 /// Units: `nanoseconds` since the server started, on the monotonic clock, when the last piece of its head
 /// reached the kernel.
-public struct DemoRequest: Sendable, Equatable {
-    public var nanoseconds: UInt64
-    public var method: String
-    public var host: String
-    public var port: Int
+package struct DemoRequest: Sendable, Equatable {
+    package var nanoseconds: UInt64
+    package var method: String
+    package var host: String
+    package var port: Int
     /// With the query, as received.
-    public var path: String
+    package var path: String
     /// The response's status, or 0 if the response was not HTTP.
-    public var status: Int
+    package var status: Int
     /// The attempt number for this URL, from 1. Always 1 if the response does not depend on it.
-    public var attempt: Int
-    public var userAgent: String
+    package var attempt: Int
+    package var userAgent: String
 
     package init(
         nanoseconds: UInt64, method: String, host: String, port: Int, path: String, status: Int, attempt: Int,

@@ -1,20 +1,20 @@
-public import MocraFastPath
+package import MocraFastPath
 
 /// Fetches through io_uring, or through epoll where that is unavailable. Each lane is one I/O loop.
-public final class RingDownloader: Downloader {
-    public let lanes: [RingLane]
+package final class RingDownloader: Downloader {
+    package let lanes: [RingLane]
     private let fetcher: Fetcher
 
     /// Starts `loops` event loops.
     ///
     /// Errors: `FetchError` with kind `config` when the CA file cannot be read.
-    public init(_ configuration: FetchConfiguration, loops: Int) throws(FetchError) {
+    package init(_ configuration: FetchConfiguration, loops: Int) throws(FetchError) {
         fetcher = try Fetcher(configuration, loops: loops)
         lanes = fetcher.loops.map(RingLane.init)
     }
 
     /// Names the driver if any loop does not use io_uring.
-    public func notice() async -> RunNotice? {
+    package func notice() async -> RunNotice? {
         var reasons: [String?] = []
         for loop in fetcher.loops { reasons.append(await loop.statistics()?.driverReason) }
         return Self.notice(epollReasons: reasons)
@@ -29,40 +29,40 @@ public final class RingDownloader: Downloader {
         return RunNotice(url: "", kind: "driver", message: "epoll is used\(share): \(reason)")
     }
 
-    public func shutdown() async {
+    package func shutdown() async {
         await fetcher.shutdown()
     }
 }
 
 /// Adapts an event loop to `DownloadLane`.
-public final class RingLane: DownloadLane {
+package final class RingLane: DownloadLane {
     private let loop: RingLoop
 
     init(_ loop: RingLoop) {
         self.loop = loop
     }
 
-    public var executor: UnownedSerialExecutor {
+    package var executor: UnownedSerialExecutor {
         unsafe loop.serialExecutor.asUnownedSerialExecutor()
     }
 
-    public var taskExecutor: (any TaskExecutor)? { loop.taskExecutor }
+    package var taskExecutor: (any TaskExecutor)? { loop.taskExecutor }
 
-    public func post(_ job: @escaping @Sendable () -> Void) {
+    package func post(_ job: @escaping @Sendable () -> Void) {
         loop.post(job)
     }
 
-    public func setAlarm(at instant: LoopInstant, _ job: @escaping @Sendable () -> Void) -> LoopTimer {
+    package func setAlarm(at instant: LoopInstant, _ job: @escaping @Sendable () -> Void) -> LoopTimer {
         loop.schedule(at: instant, job)
     }
 
-    public func cancelAlarm(_ alarm: LoopTimer) {
+    package func cancelAlarm(_ alarm: LoopTimer) {
         loop.cancel(alarm)
     }
 
-    public func statistics() async -> LoopStatistics? { await loop.statistics() }
+    package func statistics() async -> LoopStatistics? { await loop.statistics() }
 
-    public func address(of url: WebURL) async -> InternetAddress? {
+    package func address(of url: WebURL) async -> InternetAddress? {
         do {
             return try await loop.address(of: url)
         } catch {
@@ -71,7 +71,7 @@ public final class RingLane: DownloadLane {
         }
     }
 
-    public func fetch(
+    package func fetch(
         _ request: FetchRequest, requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
         Download(try await loop.fetch(request, requested: requested))

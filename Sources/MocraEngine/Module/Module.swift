@@ -106,7 +106,7 @@ public struct ModuleOptions: Sendable {
     /// The most runs of the module that may wait on a node, within `limits.max_queue_depth`.
     public var maxQueueDepth: Int?
     /// What happens to a run beyond `maxQueueDepth`, which it requires. Nil for `limits.overflow_policy`.
-    public var overflowPolicy: OverflowPolicy?
+    package var overflowPolicy: OverflowPolicy?
     /// Set to emit only the items that changed since the last run. On a node, it implies `lock`.
     public var changes: ChangeTracking?
     /// With `changes`, the fields that identify an item on its host, unless a step has a `Node.itemKey`.

@@ -1,5 +1,5 @@
 /// An estimate of a run's remaining time.
-public enum Forecast: Sendable, Equatable {
+package enum Forecast: Sendable, Equatable {
     /// Approximately this time. Units: milliseconds.
     case about(ms: Int)
     /// More than this time, since the queued URLs alone take that long. Units: milliseconds.
@@ -8,7 +8,7 @@ public enum Forecast: Sendable, Equatable {
 
 extension Forecast: CustomStringConvertible {
     /// For example `about 3 min left`, rounded to the estimate's precision.
-    public var description: String {
+    package var description: String {
         switch self {
         case .about(let ms): "about \(Self.rough(ms, rounds: true)) left"
         case .over(let ms): "over \(Self.rough(ms, rounds: false)) left"
@@ -32,7 +32,7 @@ extension Forecast: CustomStringConvertible {
 /// until the frontier is empty at the rate at which it shrinks. If they are close, the result is an estimate.
 /// A growing frontier has only the lower bound, unless the run has a limit. The host with the longest queue
 /// raises both, since most crawls end with one slow host.
-public struct ForecastMachine: Sendable {
+package struct ForecastMachine: Sendable {
     private struct Sample {
         var atMs: Int
         var settled: Int
@@ -64,13 +64,13 @@ public struct ForecastMachine: Sendable {
     /// - Parameters:
     ///   - pagesMax: The run's page limit, if it has one.
     ///   - maxTimeMs: The run's time limit, if it has one. Units: milliseconds.
-    public init(pagesMax: Int? = nil, maxTimeMs: Int? = nil) {
+    package init(pagesMax: Int? = nil, maxTimeMs: Int? = nil) {
         self.pagesMax = pagesMax
         self.maxTimeMs = maxTimeMs
     }
 
     /// Takes a snapshot of the progress, and returns the current estimate, if there is one.
-    public mutating func observed(_ progress: RunProgress) -> Forecast? {
+    package mutating func observed(_ progress: RunProgress) -> Forecast? {
         guard progress.pause == nil, progress.outage == nil, progress.bottleneck?.isFailure != true else {
             // Samples from before a pause would distort the rate after it.
             samples = []

@@ -1,13 +1,13 @@
 /// A histogram of durations for each phase of a fetch.
 ///
 /// Complexity: a fetch costs a search among 14 bounds for each phase that it had.
-public struct PhaseTimes: Sendable, Equatable {
+package struct PhaseTimes: Sendable, Equatable {
     /// A part of a fetch.
-    public enum Phase: Int, Sendable, CaseIterable {
+    package enum Phase: Int, Sendable, CaseIterable {
         case dns, connect, tls, firstByte, total
 
         /// Its name in metrics.
-        public var name: String {
+        package var name: String {
             switch self {
             case .dns: "dns"
             case .connect: "connect"
@@ -19,7 +19,7 @@ public struct PhaseTimes: Sendable, Equatable {
     }
 
     /// The upper bound of each bucket but the last, which has none. Units: microseconds.
-    public static let boundsUs: [Int] = DurationHistogram.boundsUs
+    package static let boundsUs: [Int] = DurationHistogram.boundsUs
     private static let buckets = boundsUs.count + 1
 
     /// The buckets of all phases, phase by phase.
@@ -27,10 +27,10 @@ public struct PhaseTimes: Sendable, Equatable {
     private var sumsUs = [Int](repeating: 0, count: Phase.allCases.count)
 
     /// Creates an empty histogram.
-    public init() {}
+    package init() {}
 
     /// The cumulative counts of a phase, one for each bound. The last is the total.
-    public func cumulated(_ phase: Phase) -> [Int] {
+    package func cumulated(_ phase: Phase) -> [Int] {
         var sum = 0
         return (0..<Self.buckets).map { bucket in
             sum += counts[phase.rawValue * Self.buckets + bucket]
@@ -39,7 +39,7 @@ public struct PhaseTimes: Sendable, Equatable {
     }
 
     /// The total time of a phase in all fetches. Units: microseconds.
-    public func sumUs(_ phase: Phase) -> Int { sumsUs[phase.rawValue] }
+    package func sumUs(_ phase: Phase) -> Int { sumsUs[phase.rawValue] }
 
     mutating func add(_ timing: DownloadTiming) {
         add(.dns, timing.dnsUs)
@@ -58,12 +58,12 @@ public struct PhaseTimes: Sendable, Equatable {
     }
 
     /// The sum of both.
-    public static func + (left: PhaseTimes, right: PhaseTimes) -> PhaseTimes {
+    package static func + (left: PhaseTimes, right: PhaseTimes) -> PhaseTimes {
         left.combined(with: right, +)
     }
 
     /// The counts that were added since `right`.
-    public static func - (left: PhaseTimes, right: PhaseTimes) -> PhaseTimes {
+    package static func - (left: PhaseTimes, right: PhaseTimes) -> PhaseTimes {
         left.combined(with: right, -)
     }
 

@@ -1,11 +1,11 @@
 /// Formats a run's progress as one line.
-public enum ProgressLine {
+package enum ProgressLine {
     /// For a terminal, at most `columns` wide, without a line feed. The caller overwrites the line before it.
     ///
     /// - Parameters:
     ///   - previous: The previous snapshot, for the current rate; nil for the first line.
     ///   - forecast: The estimate from a `ForecastMachine`.
-    public static func terminal(
+    package static func terminal(
         _ progress: RunProgress, previous: RunProgress?, columns: Int, forecast: Forecast? = nil
     ) -> String {
         let parts = parts(progress, previous, forecast)
@@ -20,7 +20,7 @@ public enum ProgressLine {
     }
 
     /// For a file or a pipe: everything, without a line feed.
-    public static func plain(
+    package static func plain(
         _ progress: RunProgress, previous: RunProgress?, forecast: Forecast? = nil
     ) -> String {
         parts(progress, previous, forecast).joined(separator: ", ")

@@ -1,12 +1,12 @@
 /// The numbers of responses, by the first digit of their status.
-public struct StatusClasses: Sendable, Equatable {
+package struct StatusClasses: Sendable, Equatable {
     /// Index 0 is for statuses outside 100 to 599.
     private var counts: [6 of Int] = .init(repeating: 0)
 
-    public init() {}
+    package init() {}
 
     /// The count of class 1 to 5, or 0 for anything else.
-    public subscript(statusClass: Int) -> Int {
+    package subscript(statusClass: Int) -> Int {
         get { counts[statusClass] }
         set { counts[statusClass] = newValue }
     }
@@ -16,26 +16,26 @@ public struct StatusClasses: Sendable, Equatable {
     static func index(of status: Int) -> Int { (100..<600).contains(status) ? status / 100 : 0 }
 
     /// Name and count of each class that occurred: `2xx`, …, and `other`.
-    public var named: [(name: String, count: Int)] {
+    package var named: [(name: String, count: Int)] {
         (1...5).map { ("\($0)xx", counts[$0]) }.filter { $0.1 > 0 }
             + (counts[0] > 0 ? [("other", counts[0])] : [])
     }
 
-    public static func == (left: StatusClasses, right: StatusClasses) -> Bool {
+    package static func == (left: StatusClasses, right: StatusClasses) -> Bool {
         (0..<6).allSatisfy { left.counts[$0] == right.counts[$0] }
     }
 }
 
 /// How fast a host responded.
-public struct HostTiming: Sendable, Equatable {
-    public var host: String
+package struct HostTiming: Sendable, Equatable {
+    package var host: String
     /// The number of responses from the host.
-    public var fetches: Int
+    package var fetches: Int
     /// The time from the start of a fetch to the end of its body. Units: milliseconds.
-    public var meanMs: Int
-    public var maxMs: Int
+    package var meanMs: Int
+    package var maxMs: Int
 
-    public init(host: String, fetches: Int, meanMs: Int, maxMs: Int) {
+    package init(host: String, fetches: Int, meanMs: Int, maxMs: Int) {
         self.host = host
         self.fetches = fetches
         self.meanMs = meanMs
@@ -58,7 +58,7 @@ public struct RunCounters: Sendable, Equatable {
     public var bytes = 0
     /// Bytes of the pages on the wire, including headers.
     public var wireBytes = 0
-    public var statusClasses = StatusClasses()
+    package var statusClasses = StatusClasses()
     /// URLs that ended with a failure, by its kind.
     public var errors: [ErrorKind: Int] = [:]
     /// What modules skipped on purpose, in addition to the URLs that the frontier refused.
@@ -127,7 +127,7 @@ public struct RunProgress: Sendable, Equatable {
     /// By reason, the URLs that were refused and what modules skipped (`nofollow` links, `noindex` pages).
     public var skips: [SkipReason: Int] = [:]
     /// The fetch timings of this process; empty without `telemetry.metrics_enabled`.
-    public var phases = PhaseTimes()
+    package var phases = PhaseTimes()
     /// Fetches in flight, including those of robots.txt.
     public var inFlight = 0
     /// Set while fetching is paused because the disk is nearly full.
@@ -151,7 +151,7 @@ public struct RunProgress: Sendable, Equatable {
     /// The longest time that one host's queue takes at that host's delay. Units: milliseconds.
     public var longestHostMs = 0
     /// The hosts with the highest mean response time, slowest first.
-    public var slowestHosts: [HostTiming] = []
+    package var slowestHosts: [HostTiming] = []
     public var notices: [RunNotice] = []
     /// The required fields that declared modules missed in this process, most frequent first.
     public var missingFields: [MissingField] = []

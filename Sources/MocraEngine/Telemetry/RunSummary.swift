@@ -31,10 +31,10 @@ extension RunSummary {
     public var items: Int { progress.counters.items }
     public var bytes: Int { progress.counters.bytes }
     public var wireBytes: Int { progress.counters.wireBytes }
-    public var statusClasses: StatusClasses { progress.counters.statusClasses }
+    package var statusClasses: StatusClasses { progress.counters.statusClasses }
     public var errors: [ErrorKind: Int] { progress.counters.errors }
     public var skips: [SkipReason: Int] { progress.skips }
-    public var slowestHosts: [HostTiming] { progress.slowestHosts }
+    package var slowestHosts: [HostTiming] { progress.slowestHosts }
     public var notices: [RunNotice] { progress.notices }
     /// Why the result may be incomplete, whatever the outcome.
     public var warnings: [CrawlWarning] { progress.warnings }

@@ -136,12 +136,12 @@ public struct ModuleTester: Sendable {
 }
 
 /// Why a test cannot be run.
-public struct ModuleTesterError: Error, CustomStringConvertible {
+package struct ModuleTesterError: Error, CustomStringConvertible {
     var module: String
     var node: NodeKey
     var nodes: [NodeKey]
 
-    public var description: String {
+    package var description: String {
         "module \"\(module)\" has no step \"\(node)\"; its steps are"
             + " \(nodes.map(\.name).joined(separator: ", "))"
     }

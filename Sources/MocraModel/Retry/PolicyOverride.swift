@@ -12,7 +12,7 @@ public enum ErrorPhase: String, Sendable, CaseIterable {
 }
 
 /// When a failure becomes a dead letter.
-public enum DeadLetterRule: String, Sendable, CaseIterable {
+package enum DeadLetterRule: String, Sendable, CaseIterable {
     /// Never. The module gets the failure, unless its own code hangs.
     case never
     /// When no further retry follows, for any reason.
@@ -34,7 +34,7 @@ public struct PolicyOverride: Sendable, Equatable {
     public var isRetryable: Bool?
     public var backoff: RetrySchedule?
     public var maxRetries: Int?
-    public var deadLetter: DeadLetterRule?
+    package var deadLetter: DeadLetterRule?
     /// Whether each such failure is shown as an alarm.
     public var alert: Bool?
 

@@ -1,12 +1,12 @@
 /// The runs that a pause affects.
-public enum PauseScope: Sendable, Hashable, Codable, CustomStringConvertible {
+package enum PauseScope: Sendable, Hashable, Codable, CustomStringConvertible {
     /// All runs of the node.
     case node
     /// The runs of a module.
     case module(String)
 
     /// Reads `node` and `module:NAME`; `namespace` also reads as `node`, which is its effect on each node.
-    public init?(_ text: String) {
+    package init?(_ text: String) {
         switch text {
         case "node", "namespace": self = .node
         default:
@@ -15,7 +15,7 @@ public enum PauseScope: Sendable, Hashable, Codable, CustomStringConvertible {
         }
     }
 
-    public var description: String {
+    package var description: String {
         switch self {
         case .node: "node"
         case .module(let name): "module:\(name)"

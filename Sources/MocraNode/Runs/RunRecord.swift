@@ -1,10 +1,10 @@
-public import MocraEngine
+package import MocraEngine
 import MocraFastPath
 
 /// A node's persistent record of one run, which the API also shows.
-public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
+package struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     /// The state of a run.
-    public enum State: String, Codable, Sendable, CaseIterable {
+    package enum State: String, Codable, Sendable, CaseIterable {
         /// It waits for a slot, or for the end of a pause. A run that had started resumes where it was.
         case queued
         case running
@@ -19,37 +19,37 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
         case cancelled
 
         /// Whether the run is final, unless an operator acts.
-        public var isOver: Bool { self != .queued && self != .running }
+        package var isOver: Bool { self != .queued && self != .running }
     }
 
     /// What dispatched a run.
-    public enum Origin: String, Codable, Sendable {
+    package enum Origin: String, Codable, Sendable {
         case api, schedule, start
     }
 
     /// A UUIDv7, so that runs sort by their dispatch time.
-    public let id: String
-    public let modules: [String]
-    public let origin: Origin
+    package let id: String
+    package let modules: [String]
+    package let origin: Origin
     /// The caller's labels for the account and the platform.
-    public var account = ""
-    public var platform = ""
+    package var account = ""
+    package var platform = ""
     /// Runs with a higher priority start first.
-    public var priority = 0
-    public var meta: [String: String] = [:]
+    package var priority = 0
+    package var meta: [String: String] = [:]
     /// Dispatches with the same key create one run.
-    public var idempotencyKey: String?
+    package var idempotencyKey: String?
     /// The caller's span, in W3C Trace Context format.
-    public var traceparent: String?
-    public var state = State.queued
+    package var traceparent: String?
+    package var state = State.queued
     /// In RFC 3339 format, like the next two.
-    public let createdAt: String
-    public var startedAt: String?
-    public var endedAt: String?
+    package let createdAt: String
+    package var startedAt: String?
+    package var endedAt: String?
     /// How often it has started or resumed.
-    public var starts = 0
+    package var starts = 0
     /// Why it failed, or why it is waiting.
-    public var reason: String?
+    package var reason: String?
     /// Set while a cancelled run has not ended yet.
     var isCancelled: Bool?
     /// Set while a cancelled stream's run writes the results of its tasks.
@@ -63,14 +63,14 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     /// How much of its time limit a job has used. Nil once the run has ended.
     var usedMs: Int?
     /// The `/config` entries that applied at its last start, such as `modules/books@3`.
-    public var settings: [String]?
-    public var deadLetters = 0
-    public var figures = RunFigures()
+    package var settings: [String]?
+    package var deadLetters = 0
+    package var figures = RunFigures()
     /// In a cluster, the name of the node that has the run's state, files and dead letters, or that
     /// coordinates its shards.
-    public internal(set) var node: String?
+    package internal(set) var node: String?
     /// The number of shards that the run is spread over. Nil if it executes on one node.
-    public internal(set) var shards: Int?
+    package internal(set) var shards: Int?
     /// The grant under which this node executes the run. Nil with `node` set: the run moved elsewhere.
     var epoch: FencingToken?
     var task: TaskInput?
@@ -87,7 +87,7 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     static let nameKey: String = "name"
 
     /// Creates the record of a newly dispatched run.
-    public init(id: String, modules: [String], origin: Origin, createdAt: WallClockInstant) {
+    package init(id: String, modules: [String], origin: Origin, createdAt: WallClockInstant) {
         self.id = id
         self.modules = modules
         self.origin = origin
@@ -96,44 +96,44 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
 }
 
 /// A run's progress.
-public struct RunFigures: Codable, Sendable, Equatable {
+package struct RunFigures: Codable, Sendable, Equatable {
     /// The count of the run's URLs: discovered = done + queued + leased + filtered + dead.
-    public struct Ledger: Codable, Sendable, Equatable {
-        public var discovered = 0
-        public var done = 0
-        public var queued = 0
-        public var leased = 0
-        public var filtered = 0
-        public var dead = 0
+    package struct Ledger: Codable, Sendable, Equatable {
+        package var discovered = 0
+        package var done = 0
+        package var queued = 0
+        package var leased = 0
+        package var filtered = 0
+        package var dead = 0
         /// In a sharded run, links and step inputs on their way between shards. A link counts as discovered
         /// once it has arrived.
-        public var inTransit: Int?
+        package var inTransit: Int?
     }
 
-    public var durationMs = 0
-    public var pages = 0
-    public var requests = 0
-    public var retries = 0
-    public var items = 0
-    public var bytes = 0
+    package var durationMs = 0
+    package var pages = 0
+    package var requests = 0
+    package var retries = 0
+    package var items = 0
+    package var bytes = 0
     /// Nil while it is 0, like `duplicates`.
     var wireBytes: Int?
     /// The links to URLs that the run knew already.
     var duplicates: Int?
-    public var statusClasses: [String: Int] = [:]
-    public var errors: [String: Int] = [:]
-    public var skipped: [String: Int] = [:]
-    public var ledger = Ledger()
+    package var statusClasses: [String: Int] = [:]
+    package var errors: [String: Int] = [:]
+    package var skipped: [String: Int] = [:]
+    package var ledger = Ledger()
     /// Inputs that wait for approval.
-    public var suspended = 0
+    package var suspended = 0
     /// Messages for the user, one line each.
-    public var notices: [String] = []
+    package var notices: [String] = []
     /// Why the result may be incomplete, totalled across resumes. Nil if there are no warnings.
-    public var warnings: [CrawlWarning]?
+    package var warnings: [CrawlWarning]?
     /// As `RuleCounts.brief`.
     var rules: [RuleCount]?
     /// Nil unless a module tracks changes.
-    public var changes: ChangeCounts?
+    package var changes: ChangeCounts?
     /// Set for the standing run of a task stream.
     var backlog: StreamBacklog?
     /// The name of the `Bottleneck` that has held the run back for longest.
@@ -142,7 +142,7 @@ public struct RunFigures: Codable, Sendable, Equatable {
     var activity: RunActivity?
 
     /// Creates figures that are all zero.
-    public init() {}
+    package init() {}
 
     /// These figures plus the duration and notices from before a resume, which a new engine does not know.
     func following(_ earlier: RunFigures) -> RunFigures {
@@ -159,7 +159,7 @@ public struct RunFigures: Codable, Sendable, Equatable {
     private static let noticesMax = 40
 
     /// Creates the figures for a snapshot of a run.
-    public init(_ progress: RunProgress) {
+    package init(_ progress: RunProgress) {
         let counters = progress.counters
         durationMs = progress.elapsedMs
         pages = counters.pages

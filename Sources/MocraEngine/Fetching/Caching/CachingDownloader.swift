@@ -1,8 +1,8 @@
-public import MocraFastPath
+package import MocraFastPath
 
 /// Serves requests from a cache, and uses another downloader for misses and revalidation.
-public final class CachingDownloader<Base: Downloader>: Downloader {
-    public let lanes: [CachingLane<Base.Lane>]
+package final class CachingDownloader<Base: Downloader>: Downloader {
+    package let lanes: [CachingLane<Base.Lane>]
     private let base: Base
     private let cache: ResponseCache
     private let isShared: Bool
@@ -12,23 +12,23 @@ public final class CachingDownloader<Base: Downloader>: Downloader {
     /// - Parameters:
     ///   - userAgent: The User-Agent that `base` sends for a request without one.
     ///   - isShared: Whether others use the cache too, so that it stays open.
-    public init(_ base: Base, _ cache: ResponseCache, userAgent: String? = nil, isShared: Bool = false) {
+    package init(_ base: Base, _ cache: ResponseCache, userAgent: String? = nil, isShared: Bool = false) {
         self.base = base
         self.cache = cache
         self.isShared = isShared
         lanes = base.lanes.map { CachingLane($0, cache, userAgent) }
     }
 
-    public func notice() async -> RunNotice? { await base.notice() }
+    package func notice() async -> RunNotice? { await base.notice() }
 
-    public func shutdown() async {
+    package func shutdown() async {
         await base.shutdown()
         if !isShared { await cache.close() }
     }
 }
 
 /// A lane of a `CachingDownloader`.
-public final class CachingLane<Base: DownloadLane>: DownloadLane {
+package final class CachingLane<Base: DownloadLane>: DownloadLane {
     private let base: Base
     private let cache: ResponseCache
     private let userAgent: String?
@@ -39,23 +39,23 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
         self.userAgent = userAgent
     }
 
-    public var executor: UnownedSerialExecutor { unsafe base.executor }
-    public var taskExecutor: (any TaskExecutor)? { base.taskExecutor }
-    public func post(_ job: @escaping @Sendable () -> Void) { base.post(job) }
-    public func setAlarm(at instant: LoopInstant, _ job: @escaping @Sendable () -> Void) -> Base.Alarm {
+    package var executor: UnownedSerialExecutor { unsafe base.executor }
+    package var taskExecutor: (any TaskExecutor)? { base.taskExecutor }
+    package func post(_ job: @escaping @Sendable () -> Void) { base.post(job) }
+    package func setAlarm(at instant: LoopInstant, _ job: @escaping @Sendable () -> Void) -> Base.Alarm {
         base.setAlarm(at: instant, job)
     }
-    public func cancelAlarm(_ alarm: Base.Alarm) { base.cancelAlarm(alarm) }
-    public func statistics() async -> LoopStatistics? { await base.statistics() }
-    public func address(of url: WebURL) async -> InternetAddress? { await base.address(of: url) }
+    package func cancelAlarm(_ alarm: Base.Alarm) { base.cancelAlarm(alarm) }
+    package func statistics() async -> LoopStatistics? { await base.statistics() }
+    package func address(of url: WebURL) async -> InternetAddress? { await base.address(of: url) }
 
-    public func fetch(
+    package func fetch(
         _ request: FetchRequest, requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
         try await fetch(request, cache: nil, requested: requested)
     }
 
-    public func fetch(
+    package func fetch(
         _ request: FetchRequest, cache use: CacheUse?, requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
         try await lookUp(request, use, saver: nil, requested: requested)
