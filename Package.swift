@@ -56,6 +56,9 @@ func systemLibrary(_ name: String, pkgConfig: String?, apt: String) -> Target {
     .systemLibrary(name: name, path: "Sources/System/\(name)", pkgConfig: pkgConfig, providers: [.apt([apt])])
 }
 
+var deque: Target.Dependency { .product(name: "DequeModule", package: "swift-collections") }
+var heap: Target.Dependency { .product(name: "HeapModule", package: "swift-collections") }
+
 let package = Package(
     name: "mocra",
     // For MocraMessaging alone, which is untested there. Everything else needs Linux.
@@ -91,7 +94,9 @@ let package = Package(
     ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
+        .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
         .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
+        .package(url: "https://github.com/apple/swift-http-structured-headers", from: "1.7.0"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
         .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
@@ -213,6 +218,8 @@ let package = Package(
 
         // toml++ behind plain C: it alone says where each key of a TOML file stands.
         .target(name: "CTOML", cSettings: cSettings),
+        // cctz behind plain C: it reads the system's time zones, where Foundation has ICU's own copy.
+        .target(name: "CTimeZone", cSettings: cSettings, linkerSettings: [.linkedLibrary("cctz")]),
 
         // Encryption at rest: OpenSSL's ciphers, and a RocksDB environment that uses them.
         .target(name: "CMocraCipher", dependencies: ["COpenSSL"], cSettings: cSettings),
@@ -220,7 +227,7 @@ let package = Package(
 
         // The engine's lower layers. Each re-exports those below it, and MocraEngine re-exports them all.
         .target(
-            name: "MocraSupport", dependencies: ["MocraFastPath", "MocraHTTPRules", "CMocraCipher"],
+            name: "MocraSupport", dependencies: ["MocraFastPath", "MocraHTTPRules", "CMocraCipher", deque],
             swiftSettings: swiftSettings),
         .target(
             name: "MocraStore", dependencies: ["MocraSupport", "CRocksDB", "CMocraStoreCipher"],
@@ -230,6 +237,7 @@ let package = Package(
             dependencies: [
                 "MocraSupport", "CMocraHTML", "CMocraJSON", "CMocraContent", "CMocraOS", "CMocraXML",
                 "CPCRE2", "MocraXPath",
+                .product(name: "RawStructuredFieldValues", package: "swift-http-structured-headers"),
             ],
             swiftSettings: swiftSettings),
         .target(
@@ -239,18 +247,19 @@ let package = Package(
         .target(
             name: "CMocraWARC", dependencies: ["COpenSSL", "CZlib", "CDeflate"], cSettings: hotCSettings),
         .target(
-            name: "MocraSinks", dependencies: ["MocraModel", "CMocraOS", "CMocraWARC", "CLibPQ"],
+            name: "MocraSinks",
+            dependencies: ["MocraModel", "CMocraOS", "CMocraWARC", "CLibPQ", deque, heap],
             swiftSettings: swiftSettings),
         .target(
             name: "MocraConfiguration",
-            dependencies: ["MocraSinks", "CTOML", .product(name: "Yams", package: "Yams")],
+            dependencies: ["MocraSinks", "CTOML", "CTimeZone", .product(name: "Yams", package: "Yams")],
             swiftSettings: swiftSettings),
 
         // MARK: Engine and its extensions
 
         // Modules, scheduling and commits.
         .target(
-            name: "MocraEngine", dependencies: ["MocraConfiguration", "COpenSSL"],
+            name: "MocraEngine", dependencies: ["MocraConfiguration", "COpenSSL", deque, heap],
             swiftSettings: swiftSettings),
 
         // Rendering in Chromium, which it drives over the DevTools pipe.
@@ -263,7 +272,7 @@ let package = Package(
         // Sinks for Parquet files, object stores, databases and message brokers.
         .target(
             name: "MocraConnectors",
-            dependencies: ["MocraConfiguration", "CMocraParquet", "CMocraClients", "COpenSSL"],
+            dependencies: ["MocraConfiguration", "CMocraParquet", "CMocraClients", "COpenSSL", deque],
             swiftSettings: swiftSettings),
 
         // Backups, restores and shard files.
@@ -320,6 +329,7 @@ let package = Package(
         .target(
             name: "MocraDemoSite",
             dependencies: [
+                "CZlib",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),

@@ -1,5 +1,6 @@
 import Glibc
 import MocraEngine
+import MocraFastPath
 
 /// The key of an encrypted directory's backups.
 ///

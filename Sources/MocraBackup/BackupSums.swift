@@ -56,8 +56,6 @@ struct BackupSums {
 }
 
 extension [UInt8] {
-    var hexadecimal: String { map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined() }
-
     mutating func append(piece: Span<UInt8>) {
         unsafe piece.withUnsafeBufferPointer { unsafe append(contentsOf: $0) }
     }

@@ -205,7 +205,7 @@ public struct ProxyDeclaration: Sendable, Equatable {
     }
 
     private static func percentEncoded(_ text: Substring) -> String {
-        text.addingPercentEncoding(withAllowedCharacters: .alphanumerics) ?? ""
+        PercentEncoding.encoded(text.utf8)
     }
 
     /// Releases the response, which the fetcher's shutdown waits for.

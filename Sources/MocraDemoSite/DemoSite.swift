@@ -45,7 +45,8 @@ package final class DemoSite: Sendable {
     /// Errors: a value out of range, a port that is taken or not permitted, a log file that cannot be
     /// written.
     /// Complexity: O(pages), to compute `truth`.
-    package static func start(_ configuration: DemoSiteConfiguration) async throws(DemoSiteError) -> DemoSite {
+    package static func start(_ configuration: DemoSiteConfiguration) async throws(DemoSiteError) -> DemoSite
+    {
         if let problem = configuration.problem() { throw .invalidConfiguration(problem) }
         let log = try RequestLog(path: configuration.logPath)
         let listeners: [LoopbackListener]

@@ -10,26 +10,10 @@ package enum FormEncoding {
     package static func text(
         _ fields: [(key: String, value: String)], in encoding: URLQueryEncoding = .utf8
     ) -> String {
-        let digits = Array("0123456789ABCDEF".utf8)
-        var text: [UInt8] = []
-        func append(_ part: String) {
-            for byte in encoding.bytes(of: part) {
-                switch byte {
-                case 48...57, 65...90, 97...122, UInt8(ascii: "*"), UInt8(ascii: "-"), UInt8(ascii: "."),
-                    UInt8(ascii: "_"):
-                    text.append(byte)
-                case UInt8(ascii: " "): text.append(UInt8(ascii: "+"))
-                default: text += [UInt8(ascii: "%"), digits[Int(byte >> 4)], digits[Int(byte & 15)]]
-                }
-            }
+        func encoded(_ part: String) -> String {
+            PercentEncoding.encoded(encoding.bytes(of: part), marks: "*-._ ").replacing(" ", with: "+")
         }
-        for (name, value) in fields {
-            if !text.isEmpty { text.append(UInt8(ascii: "&")) }
-            append(name)
-            text.append(UInt8(ascii: "="))
-            append(value)
-        }
-        return String(decoding: text, as: UTF8.self)
+        return fields.map { encoded($0) + "=" + encoded($1) }.joined(separator: "&")
     }
 
     /// The headers of a part of `multipart/form-data`, from the end of its boundary to its content.

@@ -1,3 +1,5 @@
+import MocraFastPath
+
 /// Names one run: 128 random bits.
 public struct RunIdentifier: Sendable, Hashable, CustomStringConvertible {
     public let high: UInt64
@@ -14,10 +16,5 @@ public struct RunIdentifier: Sendable, Hashable, CustomStringConvertible {
     }
 
     /// 32 hexadecimal digits, the high word first.
-    public var description: String {
-        [high, low].map { word in
-            let digits = String(word, radix: 16)
-            return String(repeating: "0", count: 16 - digits.count) + digits
-        }.joined()
-    }
+    public var description: String { high.hexadecimal + low.hexadecimal }
 }

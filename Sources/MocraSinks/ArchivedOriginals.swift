@@ -1,5 +1,6 @@
 // Resolves revisit records (WARC 1.1, §6.7) to the records that hold their payloads.
 
+import DequeModule
 import MocraFastPath
 
 /// An index of the records that revisits refer to, wherever in a set of archives they are.
@@ -134,8 +135,8 @@ struct RevisitOriginal: Sendable {
 package struct RecentOriginals {
     private static let bytesMax: Int = 16 << 20
 
-    private var records: FirstInFirstOut<(keys: [URLFingerprint], number: Int, bytes: Int)> =
-        FirstInFirstOut()
+    private var records: Deque<(keys: [URLFingerprint], number: Int, bytes: Int)> =
+        Deque()
     private var byKey: [URLFingerprint: (record: WARCRecord, number: Int)] = [:]
     private var bytes: Int = 0
     private var count: Int = 0

@@ -1,4 +1,5 @@
 import Glibc
+import HeapModule
 import MocraFastPath
 
 /// Reads part of a file in blocks of whole lines. Only the last line may lack its line feed.
@@ -111,12 +112,12 @@ struct LineSorter {
     private func merge(_ ranges: [Range<Int>], in path: String, to output: String) throws(SinkError) {
         let blocks = try LineBlocks(path: path, blockBytes: 32 << 10)
         var runs = ranges.map { Run(blocks: blocks.part($0)) }
-        var heads = MinHeap<Head>()
+        var heads = Heap<Head>()
         for run in runs.indices {
             if let line = try runs[run].next() { heads.insert(Head(line: line, run: run)) }
         }
         let file = try JSONLinesFile(path: output)
-        while let head = heads.removeFirst() {
+        while let head = heads.popMin() {
             try file.write(Array(head.line))
             if let line = try runs[head.run].next() { heads.insert(Head(line: line, run: head.run)) }
         }

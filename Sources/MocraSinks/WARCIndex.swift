@@ -101,40 +101,16 @@ enum WARCIndex {
     private static func plain(_ text: Substring) -> String {
         var bytes = Array(text.utf8)
         // Decode repeatedly, because a double-escaped URL is the same page.
-        while let fewer = unescaped(bytes) { bytes = fewer }
+        while bytes.contains(UInt8(ascii: "%")), case let fewer = PercentEncoding.bytes(bytes),
+            fewer.count < bytes.count
+        {
+            bytes = fewer
+        }
         let isSafe = { (byte: UInt8) in
             byte > 0x20 && byte < 0x7F && byte != UInt8(ascii: "%") && byte != UInt8(ascii: "#")
         }
         if bytes.allSatisfy(isSafe) { return String(decoding: bytes, as: UTF8.self) }
-        var plain = ""
-        for byte in bytes {
-            if isSafe(byte) {
-                plain.unicodeScalars.append(Unicode.Scalar(byte))
-            } else {
-                let digits = String(byte, radix: 16, uppercase: true)
-                plain += digits.utf8.count < 2 ? "%0" + digits : "%" + digits
-            }
-        }
-        return plain
-    }
-
-    private static func unescaped(_ bytes: [UInt8]) -> [UInt8]? {
-        guard bytes.contains(UInt8(ascii: "%")) else { return nil }
-        var result: [UInt8] = []
-        var index = 0
-        while index < bytes.count {
-            if bytes[index] == UInt8(ascii: "%"), index + 2 < bytes.count,
-                let high = Character(Unicode.Scalar(bytes[index + 1])).hexDigitValue,
-                let low = Character(Unicode.Scalar(bytes[index + 2])).hexDigitValue
-            {
-                result.append(UInt8(high << 4 | low))
-                index += 3
-            } else {
-                result.append(bytes[index])
-                index += 1
-            }
-        }
-        return result.count < bytes.count ? result : nil
+        return PercentEncoding.encoded(bytes, keeping: isSafe)
     }
 
     // MARK: Files

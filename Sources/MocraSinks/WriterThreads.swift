@@ -1,3 +1,4 @@
+import DequeModule
 import Synchronization
 
 /// The threads on which file sinks write. A sink has one only while it has work, so idle sinks cost none, and
@@ -11,7 +12,7 @@ final class WriterThreads: Sendable {
     private struct State {
         var idle: [NamedThread] = []
         var busyCount = 0
-        var jobs = FirstInFirstOut<Job>()
+        var jobs = Deque<Job>()
     }
 
     static let shared = WriterThreads()

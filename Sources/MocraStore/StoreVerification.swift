@@ -1,4 +1,5 @@
 import CRocksDB
+import MocraFastPath
 
 /// Implements `mocra verify`: a read-only check of every file and row, which can run beside a live node.
 ///
@@ -31,10 +32,7 @@ package struct StoreVerification: Sendable {
 
         /// Hexadecimal, truncated to 64 bytes.
         private static func hexadecimal(_ bytes: [UInt8]) -> String {
-            let shown = bytes.prefix(64).map { byte in
-                (byte < 16 ? "0" : "") + String(byte, radix: 16)
-            }
-            return shown.joined() + (bytes.count > 64 ? "…" : "")
+            Array(bytes.prefix(64)).hexadecimal + (bytes.count > 64 ? "…" : "")
         }
     }
 

@@ -1,3 +1,4 @@
+import DequeModule
 import Synchronization
 
 /// Runs work that blocks, so that event loops need not. Threads start on demand and stay.
@@ -11,7 +12,7 @@ package final class BlockingPool: Sendable {
     package typealias Job = @Sendable () -> Void
 
     private struct State {
-        var jobs = FirstInFirstOut<Job>()
+        var jobs = Deque<Job>()
         var idle: [NamedThread] = []
         var threadCount = 0
     }

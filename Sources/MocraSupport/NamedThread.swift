@@ -1,3 +1,4 @@
+import DequeModule
 import Glibc
 
 /// A serial executor with its own named thread, for work that may block or take long.
@@ -18,7 +19,7 @@ import Glibc
     private var thread = pthread_t()
     /// The number of abandoned threads, which is also the current thread's number.
     private var threadsLeft = 0
-    private var jobs = FirstInFirstOut<Job>()
+    private var jobs = Deque<Job>()
     private var isStopping = false
 
     /// Starts the thread. `name` is cut to the 15 bytes that the kernel keeps.

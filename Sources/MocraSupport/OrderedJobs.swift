@@ -1,3 +1,4 @@
+import DequeModule
 internal import Dispatch
 import Synchronization
 
@@ -17,7 +18,7 @@ package final class OrderedJobs<Value: Sendable>: Sendable {
         }
     }
 
-    private let slots: Mutex<FirstInFirstOut<Slot>> = Mutex(FirstInFirstOut())
+    private let slots: Mutex<Deque<Slot>> = Mutex(Deque())
 
     package init() {}
 

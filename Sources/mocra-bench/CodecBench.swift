@@ -121,7 +121,7 @@ struct CodecPeer {
 
     /// Returns nanoseconds per operation, by the figure's name.
     func run(_ packed: [UInt8]) throws -> [String: Double] {
-        let digits = packed.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        let digits = packed.hexadecimal
         let run = try ChildProcess.run([compiled.program, digits, "\(turns)"])
         guard run.code == 0, let encode = run.output.number(after: "\"encode_ns\": "),
             let decode = run.output.number(after: "\"decode_ns\": ")

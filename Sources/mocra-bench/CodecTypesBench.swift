@@ -60,7 +60,7 @@ struct CodecTypesBench {
 
     private mutating func timePeer(_ sample: Sample) throws {
         guard let peer else { return }
-        let digits = sample.bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        let digits = sample.bytes.hexadecimal
         let run = try ChildProcess.run(peer + [sample.name, digits, "\(sample.turns)"])
         for operation in ["encode", "decode"] {
             guard run.code == 0, let time = run.output.number(after: "\"\(operation)_ns\": ") else {

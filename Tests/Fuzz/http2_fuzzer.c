@@ -1,5 +1,5 @@
 // sources: all but tls*.c
-// libraries: nghttp2 cares uring brotlidec zstd deflate
+// libraries: nghttp2 cares uring brotlidec zstd deflate crypto
 // libFuzzer entry for what an HTTP/2 server sends. A loop's connection is made by hand, without a socket and
 // with TLS that passes bytes through; the first byte says how many fetches are its streams and of which kind,
 // the second in which pieces the rest arrives. Checks that every fetch ends once, that no buffer stays held

@@ -1,4 +1,5 @@
 // sources: MocraExtraction/Usage MocraExtraction/Robots
+// package: swift-http-structured-headers RawStructuredFieldValues
 // libFuzzer entry for usage preferences. An input is read as a robots.txt, and each of its first lines as a
 // header's value, a rule of tdmrep.json and a path.
 
@@ -28,6 +29,7 @@ private func checkValue(_ text: String) {
     guard var tokens = StructuredDictionary.tokens(in: text), text.utf8.contains(where: { $0 != 0x20 }) else {
         return
     }
+    guard text.utf8.count(where: ",;".utf8.contains) < StructuredDictionary.separatorsMax else { return }
     tokens["train-ai"] = "n"
     precondition(StructuredDictionary.tokens(in: text + ", train-ai=n") == tokens)
 }

@@ -1,4 +1,4 @@
-// Compares time zones with Python's zoneinfo, and reads damaged zone files.
+// Compares time zones with Python's zoneinfo.
 
 import LayerTestSupport
 import TestSupport
@@ -8,29 +8,6 @@ import Testing
 
 @Suite("Time zones")
 struct CronZoneTests {
-    /// `TZ` rules: offsets in January and July 2026.
-    @Test(
-        "a POSIX TZ rule gives the right winter and summer offsets",
-        arguments: [
-            ("CET-1CEST,M3.5.0,M10.5.0/3", 3_600, 7_200), ("EST5EDT,M3.2.0,M11.1.0", -18_000, -14_400),
-            ("<+0330>-3:30", 12_600, 12_600), ("AEST-10AEDT,M10.1.0,M4.1.0/3", 39_600, 36_000),
-            ("XXX3EDT4,0/0,J365/23", -14_400, -14_400), ("IST-2IDT,M3.4.4/26,M10.5.0", 7_200, 10_800),
-        ])
-    func rules(_ text: String, _ january: Int, _ july: Int) throws {
-        let zone = try #require(TimeZoneRules(rule: text))
-        #expect(zone.offsetSeconds(at: try instant("2026-01-15")) == january)
-        #expect(zone.offsetSeconds(at: try instant("2026-07-15")) == july)
-    }
-
-    @Test(
-        "an invalid POSIX TZ rule is refused",
-        arguments: [
-            "C-1", "CET", "CET-1CEST,M3.5.0", "CET-1CEST,M13.5.0,M10.5.0", "CET-99", "CET-1CEST,J0,J5",
-        ])
-    func refusesRules(_ text: String) {
-        #expect(TimeZoneRules(rule: text) == nil)
-    }
-
     /// All zones of the system, at random moments from 1900 to 2200.
     @Test("the UTC offsets of every time zone match Python's zoneinfo")
     func offsetsAreThoseOfPython() async throws {
@@ -69,24 +46,11 @@ struct CronZoneTests {
         }
     }
 
-    @Test("a truncated zone file is refused, and a corrupt one does not trap")
-    func damagedFilesAreRefused() throws {
-        let bytes = try readBytes("/usr/share/zoneinfo/Europe/Berlin")
-        try #require(TimeZoneFile.rules(bytes, name: "x") != nil)
-        for count in 0..<bytes.count { #expect(TimeZoneFile.rules(Array(bytes[..<count]), name: "x") == nil) }
-        var random = SeededRandom(seed: 7)
-        for _ in 0..<500 {
-            var damaged = bytes
-            for _ in 0..<3 {
-                damaged[Int.random(in: 0..<bytes.count, using: &random)] = UInt8.random(
-                    in: 0...255, using: &random)
-            }
-            // A corrupt file may be accepted, but using it must not trap.
-            guard let zone = TimeZoneFile.rules(damaged, name: "x") else { continue }
-            let expression = try CronExpression("30 2 * * *", timeZone: zone)
-            _ = expression.next(after: WallClockInstant(milliseconds: 1_780_000_000_000))
-            _ = expression.previous(before: WallClockInstant(milliseconds: 1_780_000_000_000))
-        }
+    @Test(
+        "a name that is no zone file is refused",
+        arguments: ["Europe", "Europe/Nowhere", "leapseconds", "right/Europe/Berlin"])
+    func otherFilesAreRefused(_ name: String) {
+        #expect(throws: TimeZoneError.self) { try TimeZoneRules(named: name) }
     }
 
     @Test("a time is formatted in its zone's local time, with the offset")

@@ -33,6 +33,8 @@ struct UsagePreferencesTests {
             ("train-ai = n", "", true), ("train-ai=n,", "", true), ("train-ai=n search=n", "", true),
             ("train-ai=n, a=\"open", "", true), ("train-ai=n, a=1.2345", "", true),
             ("train-ai=n, a=%\"%ff\"", "", true), ("train-ai=n, é=1", "", true),
+            (String(repeating: "a, ", count: 64) + "train-ai=n", "ai-train", false),
+            (String(repeating: "a, ", count: 65) + "train-ai=n", "", true),
         ] as [(String, String, Bool)])
     func `a Content-Usage header is parsed as a strict structured-field dictionary of opt-outs`(
         value: String, purposes: String, isMalformed: Bool

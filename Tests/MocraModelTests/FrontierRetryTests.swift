@@ -17,7 +17,7 @@ struct FrontierRetryTests {
         ("86400", 3_600_000),
         ("Sun, 06 Nov 1994 08:49:47 GMT", 10_000), ("Sunday, 06-Nov-94 08:50:37 GMT", 60_000),
         ("Sun Nov  6 08:49:38 1994", 1_000), ("Sun, 06 Nov 1994 08:49:00 GMT", 0),
-        ("Mon, 07 Nov 1994 08:49:37 GMT", 3_600_000),
+        ("Mon, 07 Nov 1994 08:49:37 GMT", 3_600_000), ("Sun, 06-Nov-1994 08:49:39 GMT", 2_000),
     ]) func `Retry-After accepts seconds and all three date formats`(field: String, expected: Int) {
         #expect(now.description == "1994-11-06T08:49:37.000Z")
         #expect(RetryAfter.waitMs(field, now: now) == expected)
@@ -25,8 +25,8 @@ struct FrontierRetryTests {
 
     @Test(arguments: [
         "", " ", "-1", "1.5", "soon", "Sun, 06 Nov 1994 08:49:37", "Sun, 06 Nov 1994 25:00:00 GMT",
-        "Sun, 32 Nov 1994 08:49:37 GMT", "Sun, 06 Foo 1994 08:49:37 GMT", "Sun, 06-Nov-1994 08:49:37 GMT",
-        "Sun Nov 6 1994", ",", "a, b, c, d, e", "Sun, 06 Nov 94 08:49:37 GMT",
+        "Sun, 32 Nov 1994 08:49:37 GMT", "Sun, 06 Foo 1994 08:49:37 GMT", "Sun, 06 Nov 1994 08:49:37 +0200",
+        "Sun Nov 6 1994", ",", "a, b, c, d, e", "Sun, 06 Nov 1994 08:49:37 PST",
         "Sun, 06 Nov 1994 08:49 GMT", "١٢",
     ]) func `a malformed Retry-After is ignored`(field: String) {
         #expect(RetryAfter.waitMs(field, now: now) == nil)

@@ -82,7 +82,10 @@ enum ArrowChecks {
             module: "CMocraDashboard", within: ["Sources", "Tests"], only: ["Sources/MocraNode/Dashboard"]),
         ImportRule(module: "CLibURing", within: ["Sources", "Tests"], only: []),
         ImportRule(
-            module: "CZlib", within: ["Sources", "Tests"], only: ["Sources/MocraFastPath/Envelope"]),
+            module: "CZlib", within: ["Sources", "Tests"],
+            only: ["Sources/MocraFastPath/Envelope", "Sources/MocraDemoSite/Core"]),
+        ImportRule(
+            module: "CTimeZone", within: ["Sources", "Tests"], only: ["Sources/MocraConfiguration/Cron"]),
         ImportRule(module: "CBrotli", within: ["Sources", "Tests"], only: ["Sources/mocra-bench/Capacity"]),
         ImportRule(
             module: "CZstd", within: ["Sources", "Tests"], only: ["Sources/MocraFastPath/Envelope"]),
@@ -170,7 +173,7 @@ enum ArrowChecks {
                 "Sources/CMocraIO/tls/tls.c", "Sources/CMocraIO/tls/tls_context.c",
                 "Sources/CMocraIO/tls/tls_chains.c", "Sources/CMocraIO/tls/tls_files.c",
                 "Sources/CMocraIO/tls/tls_library.c", "Sources/CMocraIO/tls/tls_roots.c",
-                "Sources/CMocraIO/tls/tls_certificate.c",
+                "Sources/CMocraIO/tls/tls_certificate.c", "Sources/CMocraIO/support/base64.c",
                 "Sources/CMocraIO/tls/tls_private.h", "Sources/System/COpenSSL/shim.h",
                 "Sources/CMocraClients/client_tls.c", "Sources/CMocraClients/client_tls.h",
                 "Sources/CMocraCipher/cipher.c", "Sources/CMocraStoreCipher/key_stream.cpp",
@@ -204,6 +207,7 @@ enum ArrowChecks {
                 "Tests/Fuzz/decode_fuzzer.c", "Sources/CMocraWARC/members.c",
             ]
         ),
+        ("cctz/", ["Sources/CTimeZone/time_zone.cpp"]),
         ("xxhash", ["Sources/System/CXXHash/shim.h"]),
         ("libpsl", ["Sources/System/CPSL/shim.h"]),
         ("pcre2", ["Sources/System/CPCRE2/shim.h"]),

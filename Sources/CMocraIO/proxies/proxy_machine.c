@@ -32,22 +32,6 @@ static int append(mocra_bytes *output, const char *text) {
     return mocra_bytes_append(output, (const uint8_t *)text, strlen(text));
 }
 
-// RFC 4648 §4.
-static int append_base64(mocra_bytes *output, const uint8_t *data, size_t length) {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    for (size_t i = 0; i < length; i += 3) {
-        size_t left = length - i;
-        uint32_t bits = (uint32_t)data[i] << 16 | (left > 1 ? (uint32_t)data[i + 1] << 8 : 0) |
-                        (left > 2 ? (uint32_t)data[i + 2] : 0);
-        uint8_t group[4] = {(uint8_t)digits[bits >> 18], (uint8_t)digits[bits >> 12 & 63],
-                            (uint8_t)(left > 1 ? digits[bits >> 6 & 63] : '='),
-                            (uint8_t)(left > 2 ? digits[bits & 63] : '=')};
-        int result = mocra_bytes_append(output, group, sizeof(group));
-        if (result != MOCRA_OK) return result;
-    }
-    return MOCRA_OK;
-}
-
 static int append_authorization(const mocra_proxy_target *target, mocra_bytes *output) {
     uint8_t pair[2 * MOCRA_PROXY_FIELD_BYTES_MAX + 1];
     size_t length = target->username_length;
@@ -56,7 +40,7 @@ static int append_authorization(const mocra_proxy_target *target, mocra_bytes *o
     memcpy(pair + length, target->password, target->password_length);
     length += target->password_length;
     int result = append(output, "Proxy-Authorization: Basic ");
-    if (result == MOCRA_OK) result = append_base64(output, pair, length);
+    if (result == MOCRA_OK) result = mocra_bytes_append_base64(output, pair, length);
     if (result == MOCRA_OK) result = append(output, "\r\n");
     explicit_bzero(pair, sizeof(pair));
     return result;

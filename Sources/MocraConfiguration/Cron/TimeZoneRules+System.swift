@@ -1,15 +1,19 @@
 // Loads the system's time zones.
 
+internal import CTimeZone
 import Glibc
 
 extension TimeZoneRules {
     private static let wayOut = "use a name such as Europe/Berlin; see `ls /usr/share/zoneinfo`"
 
+    /// cctz lists a zone's yearly changes for 400 years after the last one in its file.
+    private static let periodsMax = 2_048
+
     /// Loads a zone such as `Europe/Berlin` from `TZDIR`, or from `/usr/share/zoneinfo`.
     ///
     /// Errors: `TimeZoneError` if the zone does not exist.
     public init(named name: String) throws(TimeZoneError) {
-        if ["UTC", "GMT", "Z", "Etc/UTC"].contains(name) {
+        if ["UTC", "GMT", "Z", "Etc/UTC", "UTC0", "GMT0"].contains(name) {
             self = TimeZoneRules(name: name, changes: [], offsets: [0])
             return
         }
@@ -31,45 +35,31 @@ extension TimeZoneRules {
 
     /// The machine's zone, from `TZ` or else `/etc/localtime`. UTC if there is neither.
     ///
-    /// Errors: `TimeZoneError` if `TZ` is invalid.
+    /// Errors: `TimeZoneError` if `TZ` is neither a zone's name nor its path.
     public static func current() throws(TimeZoneError) -> TimeZoneRules {
         if var name = variable("TZ") {
             if name.hasPrefix(":") { name.removeFirst() }
             if name.isEmpty { return .utc }
             if name.hasPrefix("/") { return try TimeZoneRules(path: name, name: name) }
-            do {
-                return try TimeZoneRules(named: name)
-            } catch {
-                // `TZ` may also hold a rule, as in CET-1CEST,M3.5.0,M10.5.0/3.
-                guard let rules = TimeZoneRules(rule: name) else { throw error }
-                return rules
-            }
+            return try TimeZoneRules(named: name)
         }
         let path = "/etc/localtime"
         guard unsafe access(path, F_OK) == 0 else { return .utc }
         return try TimeZoneRules(path: path, name: linkedName(path) ?? "local")
     }
 
-    init?(rule text: String) {
-        guard let rule = TimeZoneRule(text), let standard = rule.standard else { return nil }
-        var changes: [Int64] = []
-        var offsets = [standard]
-        rule.append(to: &changes, &offsets, through: TimeZoneFile.lastYear)
-        self.init(name: text, changes: changes, offsets: offsets)
-    }
-
     private init(path: String, name: String) throws(TimeZoneError) {
-        let bytes: [UInt8]
-        do throws(FileDescriptor.Failure) {
-            bytes = try SmallFile.read(path)
-        } catch {
-            let reason = error.code == ENOENT ? "unknown time zone" : "\(path): \(error.reason)"
-            throw TimeZoneError(reason: "\(name): \(reason)", wayOut: Self.wayOut)
+        // cctz remembers every path that it is given, so it gets only those that exist, in one spelling.
+        guard let resolved = FilePaths.resolved(path) else {
+            throw TimeZoneError(reason: "\(name): unknown time zone", wayOut: Self.wayOut)
         }
-        guard let rules = TimeZoneFile.rules(bytes, name: name) else {
+        let periods = unsafe [mocra_time_zone_period](unsafeUninitializedCapacity: Self.periodsMax) {
+            $1 = unsafe mocra_time_zone_periods(resolved, $0.baseAddress, Self.periodsMax)
+        }
+        guard !periods.isEmpty else {
             throw TimeZoneError(reason: "\(path) is not a supported time zone file", wayOut: Self.wayOut)
         }
-        self = rules
+        self.init(name: name, changes: periods.dropFirst().map(\.start), offsets: periods.map(\.offset))
     }
 
     /// The zone name after `zoneinfo/` in the resolved path.

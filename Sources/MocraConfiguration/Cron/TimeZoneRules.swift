@@ -1,9 +1,3 @@
-// Time zone transitions, from the system's zone files (RFC 9636).
-//
-// Foundation is not used: the part that the engine links has no named zones, and the rest needs ICU's tables,
-// which outweigh the rest of a static binary. The system keeps its files up to date, and they list every
-// transition, which the cron search needs.
-
 /// The offsets of a time zone from UTC, and when they change.
 public struct TimeZoneRules: Sendable, Equatable {
     /// A period with a constant offset.
@@ -34,11 +28,6 @@ public struct TimeZoneRules: Sendable, Equatable {
         var kept: [Int64] = []
         var keptOffsets = [offsets[0]]
         for (change, offset) in zip(changes, offsets.dropFirst()) {
-            if kept.last == change {
-                // Of two simultaneous changes, the later one wins.
-                kept.removeLast()
-                keptOffsets.removeLast()
-            }
             guard offset != keptOffsets[keptOffsets.count - 1] else { continue }
             kept.append(change)
             keptOffsets.append(offset)

@@ -9,16 +9,9 @@ extension SinkContext {
     /// percent-encoded. A long name is shortened, and ends in its hash.
     package var accountSegment: String {
         let bytes = Array(account.utf8)
-        var segment = ""
-        for byte in bytes {
-            let character = Character(Unicode.Scalar(byte))
-            let isPlain = character.isASCII && (character.isLetter || character.isNumber || character == "_")
-            if isPlain || !segment.isEmpty && (character == "-" || character == ".") {
-                segment.append(character)
-            } else {
-                segment += (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
-            }
-        }
+        let segment =
+            PercentEncoding.encoded(bytes.prefix(1), marks: "_")
+            + PercentEncoding.encoded(bytes.dropFirst(), marks: "_-.")
         guard segment.utf8.count > Self.accountBytesMax else { return segment.isEmpty ? "-" : segment }
         return "\(segment.prefix(32))~\(ContentHash(of: bytes.span))"
     }

@@ -1,4 +1,5 @@
 import MocraConfiguration
+import MocraFastPath
 
 /// Where a sink's items go. It comes from the configuration only, never from an item.
 struct ClientAddress: Sendable {
@@ -112,17 +113,6 @@ struct ClientAddress: Sendable {
 
     /// Decodes percent escapes. Returns nil unless the result is a name in UTF-8.
     private static func decoded(_ text: ArraySlice<UInt8>) -> String? {
-        var (rest, bytes) = (text, [UInt8]())
-        while let byte = rest.popFirst() {
-            guard byte == UInt8(ascii: "%") else {
-                bytes.append(byte)
-                continue
-            }
-            let digits = rest.prefix(2).compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
-            guard digits.count == 2 else { return nil }
-            bytes.append(UInt8(digits[0] << 4 | digits[1]))
-            rest.removeFirst(2)
-        }
-        return String(validating: bytes, as: UTF8.self).flatMap { isName($0) ? $0 : nil }
+        PercentEncoding.decoded(exactly: text).flatMap { isName($0) ? $0 : nil }
     }
 }

@@ -1,3 +1,5 @@
+import HeapModule
+
 /// The contents of the shared cache. Replicas that apply the same operations at the same times stay equal.
 ///
 /// The limits are constants and not settings, because all replicas must refuse the same writes.
@@ -35,7 +37,7 @@ package struct CacheMachine: Sendable {
     /// The accounts' shares of `usedBytes`, by the prefix of their keys.
     private(set) var accountBytes: [Key: Int] = [:]
     /// May hold the deadlines of entries that were since replaced or deleted.
-    private var deadlines = MinHeap<Deadline>()
+    private var deadlines = Heap<Deadline>()
 
     package init() {}
 
@@ -92,8 +94,8 @@ package struct CacheMachine: Sendable {
 
     /// Removes one expired entry and returns its key.
     mutating func popExpired(atMs nowMs: Int64) -> Key? {
-        while let next = deadlines.first, next.atMs <= nowMs {
-            _ = deadlines.removeFirst()
+        while let next = deadlines.min, next.atMs <= nowMs {
+            _ = deadlines.popMin()
             if entries[next.key]?.expiresAtMs == next.atMs, remove(next.key) { return next.key }
         }
         return nil
@@ -169,7 +171,7 @@ package struct CacheMachine: Sendable {
         deadlines.insert(Deadline(atMs: entry.expiresAtMs, key: key))
         // Without this, rewriting one key with a long lifetime would grow the heap without bound.
         guard deadlines.count > 2 * entries.count + 64 else { return }
-        deadlines = MinHeap()
+        deadlines = Heap()
         for (key, entry) in entries where entry.expiresAtMs != .max {
             deadlines.insert(Deadline(atMs: entry.expiresAtMs, key: key))
         }

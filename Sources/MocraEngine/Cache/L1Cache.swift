@@ -1,3 +1,5 @@
+import DequeModule
+
 /// Recently read values, for callers that accept stale ones. The oldest are evicted first.
 struct L1Cache: Sendable {
     private struct Slot: Sendable {
@@ -13,7 +15,7 @@ struct L1Cache: Sendable {
     private let entriesMax: Int
     private var entries: [[UInt8]: (value: [UInt8], expiresAtMs: Int64, number: Int)] = [:]
     /// One slot per insertion. A replaced or removed entry keeps its slot until the slot is evicted.
-    private var slots = FirstInFirstOut<Slot>()
+    private var slots = Deque<Slot>()
     private var slotBytes = 0
     private var insertions = 0
 

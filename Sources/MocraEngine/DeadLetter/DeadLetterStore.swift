@@ -164,7 +164,7 @@ package final class DeadLetterStore: Sendable {
         let upper = uppers.compactMap(\.self).min { $0.lexicographicallyPrecedes($1) }
         try store.scan(.dead, from: lower, below: upper, reversed: newestFirst) {
             key, value throws(StoreError) in
-            let name = unsafe key.withUnsafeBytes { unsafe Self.hexadecimal($0) }
+            let name = unsafe key.withUnsafeBytes { unsafe Array($0).hexadecimal }
             let view: DeadLetterRowView
             do throws(EnvelopeError) {
                 view = try DeadLetterRowView(key: key, value: value)
@@ -174,9 +174,5 @@ package final class DeadLetterStore: Sendable {
             guard filter.matches(kind: view.kind, host: view.host, view.carrier) else { return true }
             return try visit(name, .success(view))
         }
-    }
-
-    private static func hexadecimal(_ bytes: UnsafeRawBufferPointer) -> String {
-        unsafe bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
 }

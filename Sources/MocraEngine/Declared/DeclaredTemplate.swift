@@ -115,19 +115,7 @@ struct DeclaredTemplate: Sendable {
 
     /// Percent-encodes everything but letters, digits and `-._~` (RFC 3986 §2.3).
     static func escaped(_ text: String, in encoding: URLQueryEncoding = .utf8) -> String {
-        let digits = Array("0123456789ABCDEF".utf8)
-        var escaped: [UInt8] = []
-        for byte in encoding.bytes(of: text) {
-            switch byte {
-            case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
-                UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"), UInt8(ascii: "."),
-                UInt8(ascii: "_"),
-                UInt8(ascii: "~"):
-                escaped.append(byte)
-            default: escaped += [UInt8(ascii: "%"), digits[Int(byte >> 4)], digits[Int(byte & 15)]]
-            }
-        }
-        return String(decoding: escaped, as: UTF8.self)
+        PercentEncoding.encoded(encoding.bytes(of: text))
     }
 
     private static func field(_ name: String, _ input: DeclaredInput) throws(DeclaredError) -> DeclaredValue {

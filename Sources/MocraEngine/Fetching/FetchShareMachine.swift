@@ -1,3 +1,5 @@
+import HeapModule
+
 /// Divides the fetches of one loop among runs. A run may use whatever is free. When fetches wait, each freed
 /// slot goes to the run with the fewest in flight.
 struct FetchShareMachine: Sendable {
@@ -18,7 +20,7 @@ struct FetchShareMachine: Sendable {
     private var inFlight: [Int: Int] = [:]
     /// Tickets by run, oldest first.
     private var waiting: [Int: [Int]] = [:]
-    private var claims = MinHeap<Claim>()
+    private var claims = Heap<Claim>()
 
     init(capacity: Int) { self.capacity = capacity }
 
@@ -60,8 +62,8 @@ struct FetchShareMachine: Sendable {
         total -= 1
         inFlight[run] = inFlight[run].flatMap { $0 > 1 ? $0 - 1 : nil }
         renewClaim(of: run)
-        while let first = claims.first, first != claim(of: first.run) { _ = claims.removeFirst() }
-        guard let next = claims.first, start(next.run) else { return nil }
+        while let first = claims.min, first != claim(of: first.run) { _ = claims.popMin() }
+        guard let next = claims.min, start(next.run) else { return nil }
         _ = cancel(next.run, ticket: next.ticket)
         return next.ticket
     }
@@ -73,7 +75,7 @@ struct FetchShareMachine: Sendable {
     private mutating func renewClaim(of run: Int) {
         guard !waiting.isEmpty, let claim = claim(of: run) else { return }
         guard claims.count > 2 * waiting.count + 16 else { return claims.insert(claim) }
-        claims = MinHeap()
+        claims = Heap()
         for claim in waiting.keys.compactMap(self.claim) { claims.insert(claim) }
     }
 }

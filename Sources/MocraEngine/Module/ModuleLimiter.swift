@@ -1,3 +1,4 @@
+import DequeModule
 import Synchronization
 
 /// Limits the concurrent fetches of a module. Those that must wait are served in order.
@@ -8,7 +9,7 @@ final class ModuleLimiter: Sendable {
         var limit: Int
         var taken: Int = 0
         /// Includes the tickets of cancelled waiters.
-        var tickets: FirstInFirstOut<Int> = FirstInFirstOut()
+        var tickets: Deque<Int> = Deque()
         var waiters: [Int: TaskWaiter<Bool>] = [:]
 
         mutating func serve() -> [TaskWaiter<Bool>] {

@@ -18,18 +18,7 @@ extension WebURL {
 extension Substring {
     /// A name or value of a query or a form, decoded as UTF-8.
     var formDecoded: String {
-        var bytes: [UInt8] = []
-        var rest = utf8
-        while let byte = rest.popFirst() {
-            if byte == UInt8(ascii: "%"), case let digits = rest.prefix(2), digits.count == 2,
-                let decoded = UInt8(String(decoding: digits, as: UTF8.self), radix: 16)
-            {
-                bytes.append(decoded)
-                rest = rest.dropFirst(2)
-            } else {
-                bytes.append(byte == UInt8(ascii: "+") ? UInt8(ascii: " ") : byte)
-            }
-        }
-        return String(decoding: bytes, as: UTF8.self)
+        let spaced = utf8.map { $0 == UInt8(ascii: "+") ? UInt8(ascii: " ") : $0 }
+        return String(decoding: PercentEncoding.bytes(spaced), as: UTF8.self)
     }
 }

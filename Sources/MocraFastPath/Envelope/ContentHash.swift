@@ -34,7 +34,7 @@ public struct ContentHash: Sendable, Hashable {
         var bytes: [UInt8] = []
         var upper: UInt8?
         for byte in text.utf8 {
-            guard let digit = hexadecimalValue(byte), bytes.count < 32 else { return nil }
+            guard let digit = byte.hexDigitValue, bytes.count < 32 else { return nil }
             if let high = upper {
                 bytes.append(high << 4 | digit)
                 upper = nil
@@ -49,10 +49,7 @@ public struct ContentHash: Sendable, Hashable {
 
 extension ContentHash: CustomStringConvertible {
     /// 64 hexadecimal digits in lower case.
-    public var description: String {
-        let digits = Array("0123456789abcdef")
-        return String(bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] })
-    }
+    public var description: String { bytes.hexadecimal }
 }
 
 /// An incremental SHA-256 hasher.

@@ -126,7 +126,7 @@ extension Envelope {
 
     private static func quotedBase64(_ bytes: [UInt8]) -> [UInt8] {
         var text = [UInt8(ascii: "\"")]
-        Base64.append(bytes, to: &text)
+        text += Base64.encode(bytes).utf8
         text.append(UInt8(ascii: "\""))
         return text
     }

@@ -80,7 +80,7 @@ struct FieldWriter {
         case .messagePack: put(binary: value)
         case .json:
             bytes.append(UInt8(ascii: "\""))
-            Base64.append(value, to: &bytes)
+            bytes += Base64.encode(value).utf8
             bytes.append(UInt8(ascii: "\""))
         }
     }

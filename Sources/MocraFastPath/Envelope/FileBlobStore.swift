@@ -29,7 +29,7 @@ public struct FileBlobStore: BlobStore {
             // The writer that created it may not have synced the directory.
             return try Self.sync(folder: parent)
         }
-        let temporary = "\(path).\(getpid()).\(hexadecimal(UInt64.random(in: 0...UInt64.max))).new"
+        let temporary = "\(path).\(getpid()).\(UInt64.random(in: 0...UInt64.max).hexadecimal).new"
         do throws(EnvelopeError) {
             try Self.write(content, to: temporary)
             guard unsafe rename(temporary, path) == 0 else { throw Self.failure("rename to", path) }

@@ -160,7 +160,7 @@ struct JSONReader: ~Escapable {
         var number: UInt32 = 0
         for _ in 0..<4 {
             guard position < input.count else { throw fault(.truncated) }
-            guard let digit = hexadecimalValue(input[position]) else { throw fault(.invalidString) }
+            guard let digit = input[position].hexDigitValue else { throw fault(.invalidString) }
             number = number << 4 | UInt32(digit)
             position += 1
         }

@@ -39,16 +39,14 @@ public struct TraceContext: Sendable, Hashable {
 
     /// The `traceparent`, of version 00.
     public var parent: String {
-        let flags = String(flags, radix: 16)
-        return "00-\(hexadecimal(traceHigh))\(hexadecimal(traceLow))-\(hexadecimal(span))-"
-            + (flags.count == 1 ? "0" : "") + flags
+        "00-\(traceHigh.hexadecimal)\(traceLow.hexadecimal)-\(span.hexadecimal)-\([flags].hexadecimal)"
     }
 
     /// Parses hexadecimal digits. Upper case gives nil, as W3C Trace Context requires.
     private static func number(_ digits: ArraySlice<UInt8>) -> UInt64? {
         var number: UInt64 = 0
         for byte in digits {
-            guard let digit = hexadecimalValue(byte), byte < UInt8(ascii: "A") || byte > UInt8(ascii: "F")
+            guard let digit = byte.hexDigitValue, byte < UInt8(ascii: "A") || byte > UInt8(ascii: "F")
             else { return nil }
             number = number << 4 | UInt64(digit)
         }

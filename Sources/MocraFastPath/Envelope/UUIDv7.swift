@@ -34,7 +34,7 @@ public struct UUIDv7: Sendable, Hashable {
                 guard byte == UInt8(ascii: "-") else { return nil }
                 continue
             }
-            guard let digit = hexadecimalValue(byte), digits < 32 else { return nil }
+            guard let digit = byte.hexDigitValue, digits < 32 else { return nil }
             if digits < 16 {
                 words.high = words.high << 4 | UInt64(digit)
             } else {
@@ -57,7 +57,7 @@ extension UUIDv7: Comparable {
 extension UUIDv7: CustomStringConvertible {
     /// 36 characters in lower case.
     public var description: String {
-        let digits = hexadecimal(high) + hexadecimal(low)
+        let digits = high.hexadecimal + low.hexadecimal
         var text = ""
         for (index, digit) in digits.enumerated() {
             if index == 8 || index == 12 || index == 16 || index == 20 { text.append("-") }
@@ -100,21 +100,5 @@ public struct UUIDv7Machine: Sendable, Equatable {
         return UUIDv7(
             high: milliseconds << 16 | 0x7000 | counter,
             low: 1 << 63 | random.1 & (1 << 62 - 1))
-    }
-}
-
-/// 16 digits in lower case.
-func hexadecimal(_ word: UInt64) -> String {
-    let digits = String(word, radix: 16)
-    return String(repeating: "0", count: 16 - digits.count) + digits
-}
-
-/// The value of a hexadecimal digit, or nil for any other byte.
-func hexadecimalValue(_ byte: UInt8) -> UInt8? {
-    switch byte {
-    case UInt8(ascii: "0")...UInt8(ascii: "9"): byte - UInt8(ascii: "0")
-    case UInt8(ascii: "a")...UInt8(ascii: "f"): byte - UInt8(ascii: "a") + 10
-    case UInt8(ascii: "A")...UInt8(ascii: "F"): byte - UInt8(ascii: "A") + 10
-    default: nil
     }
 }

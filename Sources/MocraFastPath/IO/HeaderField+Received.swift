@@ -18,8 +18,7 @@ extension HeaderField {
             if isControl, !isURL || byte == 0x0A || byte == 0x0D {
                 text.append(0x20)
             } else if isControl || (escapesHighBytes && byte >= 0x80) {
-                text += (byte < 0x10 ? "%0" : "%").utf8
-                text += String(byte, radix: 16, uppercase: true).utf8
+                text += PercentEncoding.encoded([byte]).utf8
             } else if isLatin1, byte >= 0x80 {
                 text += [0xC0 | byte >> 6, 0x80 | byte & 0x3F]
             } else {

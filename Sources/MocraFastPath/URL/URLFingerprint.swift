@@ -43,12 +43,5 @@ extension URLFingerprint {
 
 extension URLFingerprint: CustomStringConvertible {
     /// 32 hexadecimal digits, the high word first.
-    public var description: String {
-        Self.padded(high) + Self.padded(low)
-    }
-
-    private static func padded(_ word: UInt64) -> String {
-        let digits = String(word, radix: 16)
-        return String(repeating: "0", count: 16 - digits.count) + digits
-    }
+    public var description: String { high.hexadecimal + low.hexadecimal }
 }

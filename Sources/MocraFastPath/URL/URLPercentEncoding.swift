@@ -75,23 +75,9 @@ extension UInt8 {
     @inline(__always)
     var lowercasedASCII: UInt8 { self &- UInt8(ascii: "A") < 26 ? self | 0x20 : self }
 
-    /// The value of a hexadecimal digit.
-    @inline(__always)
-    var hexDigitValue: UInt8? {
-        if isASCIIDigit { return self &- UInt8(ascii: "0") }
-        let letter = (self | 0x20) &- UInt8(ascii: "a")
-        return letter < 6 ? letter + 10 : nil
-    }
-
     /// Whether this is `/` or `\`, which special schemes treat alike.
     @inline(__always)
     var isURLSlash: Bool { self == UInt8(ascii: "/") || self == UInt8(ascii: "\\") }
-
-    /// The digit for a value below 16, in upper case as the URL Standard writes it.
-    @inline(__always)
-    static func upperHexDigit(_ value: UInt8) -> UInt8 {
-        value < 10 ? UInt8(ascii: "0") + value : UInt8(ascii: "A") + value - 10
-    }
 }
 
 extension OutputSpan<UInt8> {
@@ -148,13 +134,5 @@ func percentDecoded(_ bytes: Span<UInt8>, _ range: Range<Int>) -> [UInt8] {
 
 /// Returns the bytes as a string, percent-encoding members of `set` and non-ASCII bytes.
 func percentEncoded(_ bytes: some Sequence<UInt8>, _ set: ASCIISet) -> String {
-    var result: [UInt8] = []
-    for byte in bytes {
-        if set.containsOrIsNotASCII(byte) {
-            result += [UInt8(ascii: "%"), .upperHexDigit(byte >> 4), .upperHexDigit(byte & 0x0F)]
-        } else {
-            result.append(byte)
-        }
-    }
-    return String(decoding: result, as: UTF8.self)
+    PercentEncoding.encoded(bytes) { !set.containsOrIsNotASCII($0) }
 }

@@ -1,3 +1,5 @@
+import MocraFastPath
+
 /// Reads the `Content-Disposition` header. Source: RFC 6266, RFC 8187.
 enum ContentDisposition {
     /// The suggested name without any directories; nil if there is none.

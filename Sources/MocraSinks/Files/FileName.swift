@@ -125,23 +125,3 @@ package struct FileName: Sendable {
         return result.isEmpty ? "_" : result
     }
 }
-
-package enum PercentEncoding {
-    /// Decodes `%XX` as UTF-8. A percent sign without two hexadecimal digits stays.
-    package static func decoded(_ text: Substring) -> String {
-        String(decoding: bytes(text), as: UTF8.self)
-    }
-
-    static func bytes(_ text: Substring) -> [UInt8] {
-        var rest = Array(text.utf8)[...]
-        var bytes: [UInt8] = []
-        while let byte = rest.popFirst() {
-            let digits =
-                byte == UInt8(ascii: "%")
-                ? rest.prefix(2).compactMap { Character(Unicode.Scalar($0)).hexDigitValue } : []
-            bytes.append(digits.count == 2 ? UInt8(digits[0] << 4 | digits[1]) : byte)
-            if digits.count == 2 { rest = rest.dropFirst(2) }
-        }
-        return bytes
-    }
-}

@@ -1,3 +1,4 @@
+import HeapModule
 import MocraFastPath
 import TestSupport
 import Testing
@@ -47,7 +48,7 @@ private struct BroadCrawl {
     private var requests: [Int] = []
     private var oldestPooled = 0
     private var pooled = 0
-    private var responses = MinHeap<Response>()
+    private var responses = Heap<Response>()
     private var urls = 0
 
     private var now: LoopInstant { LoopInstant(nanoseconds: 1).advanced(byMs: nowMs) }
@@ -72,8 +73,8 @@ private struct BroadCrawl {
     mutating func run(seconds: Int) throws {
         while nowMs < seconds * 1_000 {
             var cpu = pagesPerSecond * Self.tickMs / 1_000
-            while cpu > 0, let response = responses.first, response.atMs <= nowMs {
-                _ = responses.removeFirst()
+            while cpu > 0, let response = responses.min, response.atMs <= nowMs {
+                _ = responses.popMin()
                 if case .fetch = response.action { cpu -= 1 }
                 try finish(response.action)
             }

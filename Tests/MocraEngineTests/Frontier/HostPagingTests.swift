@@ -1,5 +1,6 @@
 // Persistent runs with more hosts than fit in memory.
 
+import DequeModule
 import MocraFastPath
 import TestSupport
 import Testing
@@ -32,8 +33,8 @@ private struct PagingModel {
     private var loaded: [UInt64] = []
     /// The hosts that no scan has taken yet.
     private var index: [UInt64] = []
-    private var mail = FirstInFirstOut<Mail>()
-    private var orders = FirstInFirstOut<Order>()
+    private var mail = Deque<Mail>()
+    private var orders = Deque<Order>()
     private var random: RandomSource
 
     init(seed: Int) { random = RandomSource(seed: UInt64(seed)) }

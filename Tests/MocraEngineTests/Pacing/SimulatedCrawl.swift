@@ -1,4 +1,5 @@
 import CMocraIO
+import HeapModule
 import MocraFastPath
 import TestSupport
 
@@ -62,7 +63,7 @@ final class SimulatedCrawl {
     private var connectedUntilMs: [Int]
     private var indices: [Substring: Int] = [:]
     private var events: [Int: [() -> Void]] = [:]
-    private var dueMs = MinHeap<Int>()
+    private var dueMs = Heap<Int>()
     private var pagesLeft = 0
     private var random: SeededRandom
     private let start = LoopInstant(nanoseconds: 1_000_000_000_000)
@@ -107,8 +108,8 @@ final class SimulatedCrawl {
         for lane in lanes { pump(lane) }
         while pagesLeft > 0, elapsedMs < 7_200_000 {
             let tickMs = SimulatedLink<Fetch>.tickMs
-            elapsedMs = min(dueMs.first ?? .max, (elapsedMs / tickMs + 1) * tickMs)
-            while dueMs.first == elapsedMs { _ = dueMs.removeFirst() }
+            elapsedMs = min(dueMs.min ?? .max, (elapsedMs / tickMs + 1) * tickMs)
+            while dueMs.min == elapsedMs { _ = dueMs.popMin() }
             while let due = events.removeValue(forKey: elapsedMs) { for event in due { event() } }
             guard elapsedMs % tickMs == 0 else { continue }
             for fetch in link.tick(at: now) { responded(fetch, status: 200) }

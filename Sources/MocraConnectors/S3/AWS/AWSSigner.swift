@@ -52,15 +52,7 @@ struct AWSSigner {
 
     /// Percent-encodes all but the unreserved characters of RFC 3986.
     static func encoded(_ text: String, keepingSlashes: Bool = false) -> String {
-        let digits = Array("0123456789ABCDEF".utf8)
-        var result: [UInt8] = []
-        for byte in text.utf8 {
-            let isKept =
-                ASCII.isLetter(byte) || ASCII.isDigit(byte) || "-._~".utf8.contains(byte)
-                || keepingSlashes && byte == UInt8(ascii: "/")
-            result += isKept ? [byte] : [UInt8(ascii: "%"), digits[Int(byte >> 4)], digits[Int(byte & 15)]]
-        }
-        return String(decoding: result, as: UTF8.self)
+        PercentEncoding.encoded(text.utf8, marks: keepingSlashes ? "-._~/" : "-._~")
     }
 
     /// A canonical query string or form body.

@@ -1,3 +1,4 @@
+import DequeModule
 internal import MocraConfiguration
 internal import Synchronization
 
@@ -5,7 +6,7 @@ internal import Synchronization
 final class UploadSlots: Sendable {
     private struct State {
         var free: Int
-        var waiters: FirstInFirstOut<AsyncStream<Void>.Continuation> = FirstInFirstOut()
+        var waiters: Deque<AsyncStream<Void>.Continuation> = Deque()
     }
 
     private let state: Mutex<State>

@@ -1,3 +1,4 @@
+import DequeModule
 import MocraFastPath
 import Synchronization
 
@@ -70,8 +71,8 @@ final class AddressSlots: Sendable {
 
     private struct State {
         var running = 0
-        var newcomers: FirstInFirstOut<Host> = FirstInFirstOut()
-        var returning: FirstInFirstOut<Host> = FirstInFirstOut()
+        var newcomers: Deque<Host> = Deque()
+        var returning: Deque<Host> = Deque()
         /// The slots that returning hosts have got since a newcomer's.
         var returningStreak: Int = 0
         var turns: AddressTurnMachine

@@ -1,8 +1,10 @@
+import DequeModule
+
 /// Limits a lane's DNS lookups to what the resolver can take, so that new hosts wait without a worker.
 struct LookupQueue: Sendable {
     var runningMax: Int = .max
     private var running: Int = 0
-    private var waiting: FirstInFirstOut<Int> = FirstInFirstOut()
+    private var waiting: Deque<Int> = Deque()
 
     /// Whether hosts wait, so that admitting more is pointless.
     var isBackedUp: Bool { !waiting.isEmpty }

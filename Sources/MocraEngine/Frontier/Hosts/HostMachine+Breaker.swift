@@ -1,5 +1,6 @@
 // Probes a host whose circuit breaker is open, and drains the queues of abandoned and dropped hosts.
 
+import HeapModule
 import MocraFastPath
 
 extension HostMachine {
@@ -38,7 +39,7 @@ extension HostMachine {
         guard !waiting.isEmpty else { return nil }
         let index = waiting[politeness.restCount % waiting.count]
         var passedOver: [QueueRecord] = []
-        while passedOver.count < Self.trialsLookedAt, var last = origins[index].queue.removeLast() {
+        while passedOver.count < Self.trialsLookedAt, var last = origins[index].queue.popMax() {
             guard table.contains(last.id) else { continue }
             if table[last.id].starts == 0 {
                 last.priority = .max
@@ -55,14 +56,14 @@ extension HostMachine {
     /// Fails the next URL of an abandoned host, due or not. URLs that are delayed until the abandonment
     /// expires stay queued.
     mutating func nextLost<Payload>(_ failure: FetchFailure, _ table: RequestTable<Payload>) -> Step? {
-        while let first = delayed.first, first.notBefore < politeness.lostUntil {
-            _ = delayed.removeFirst()
+        while let first = delayed.min, first.notBefore < politeness.lostUntil {
+            _ = delayed.popMin()
             guard table.contains(first.record.id) else { continue }
             return .fail(first.record.id, failure, wasTried: table[first.record.id].starts > 0)
         }
         for index in origins.indices {
             guard let first = firstRecord(ofOrigin: index, table) else { continue }
-            _ = origins[index].queue.removeFirst()
+            _ = origins[index].queue.popMin()
             return .fail(first.id, failure, wasTried: table[first.id].starts > 0)
         }
         return nil
@@ -70,13 +71,13 @@ extension HostMachine {
 
     /// Refuses the next URL of a host that an operator has dropped, due or not.
     mutating func nextDropped<Payload>(_ table: RequestTable<Payload>) -> Step? {
-        while let first = delayed.first {
-            _ = delayed.removeFirst()
+        while let first = delayed.min {
+            _ = delayed.popMin()
             if table.contains(first.record.id) { return .skip(first.record.id, .withdrawn) }
         }
         for index in origins.indices {
             guard let first = firstRecord(ofOrigin: index, table) else { continue }
-            _ = origins[index].queue.removeFirst()
+            _ = origins[index].queue.popMin()
             return .skip(first.id, .withdrawn)
         }
         return nil
@@ -84,14 +85,14 @@ extension HostMachine {
 
     /// Whether the host has any queued URL, due or delayed.
     mutating func isAnyWaiting<Payload>(_ table: RequestTable<Payload>) -> Bool {
-        while let first = delayed.first, !table.contains(first.record.id) { _ = delayed.removeFirst() }
+        while let first = delayed.min, !table.contains(first.record.id) { _ = delayed.popMin() }
         return delayed.count > 0 || origins.indices.contains { firstRecord(ofOrigin: $0, table) != nil }
     }
 
     /// Whether `nextLost` has a URL to fail.
     mutating func isWaitedFor<Payload>(_ table: RequestTable<Payload>) -> Bool {
-        while let first = delayed.first, !table.contains(first.record.id) { _ = delayed.removeFirst() }
-        if let first = delayed.first, first.notBefore < politeness.lostUntil { return true }
+        while let first = delayed.min, !table.contains(first.record.id) { _ = delayed.popMin() }
+        if let first = delayed.min, first.notBefore < politeness.lostUntil { return true }
         return origins.indices.contains { firstRecord(ofOrigin: $0, table) != nil }
     }
 }

@@ -1,5 +1,6 @@
 // Schedules the robots.txt fetches of a host's origins. `RobotsQueueMachine` limits their concurrency.
 
+import HeapModule
 import MocraFastPath
 
 extension HostMachine {
@@ -76,7 +77,7 @@ extension HostMachine {
         guard budget.isLimited, let index = bestOriginWithoutRobots(table), !budget.allowsRobots(at: now),
             let first = firstRecord(ofOrigin: index, table), table[first.id].starts == 0
         else { return nil }
-        _ = origins[index].queue.removeFirst()
+        _ = origins[index].queue.popMin()
         return first.id
     }
 

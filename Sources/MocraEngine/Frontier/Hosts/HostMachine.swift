@@ -1,3 +1,4 @@
+import HeapModule
 import MocraFastPath
 
 /// The queues of one host, which decide its next request. `HostPoliteness` decides when that may start.
@@ -20,7 +21,7 @@ struct HostMachine: Sendable {
     /// The `home` URLs of robots.txt fetches whose request is not sent yet. Each holds a slot of the host.
     var unsentRobots: [WebURL] = []
     /// Requests that are postponed, by due time.
-    var delayed = MinHeap<DelayedRecord>()
+    var delayed = Heap<DelayedRecord>()
     var budget: HostBudget
     var address = HostAddress()
     /// Nil if trap detection is off.
@@ -82,18 +83,18 @@ struct HostMachine: Sendable {
     mutating func next<Payload>(at now: LoopInstant, _ table: RequestTable<Payload>) -> Step? {
         if isDropped { return nextDropped(table) }
         if let failure = politeness.loss(at: now) { return nextLost(failure, table) }
-        while let first = delayed.first, first.notBefore <= now || !table.contains(first.record.id) {
-            _ = delayed.removeFirst()
+        while let first = delayed.min, first.notBefore <= now || !table.contains(first.record.id) {
+            _ = delayed.popMin()
             origins[first.origin].queue.insert(first.record)
         }
         guard var index = bestOrigin(table) else { return nil }
         if politeness.restCount > 0 || politeness.backoff.streak >= 3, politeness.allowsStart(at: now) {
             index = chooseTrial(table) ?? index
         }
-        guard let record = origins[index].queue.first else { return nil }
+        guard let record = origins[index].queue.min else { return nil }
         let entry = table[record.id]
         if entry.isExcluded || entry.starts == 0 && budget.isUsed(at: now) {
-            _ = origins[index].queue.removeFirst()
+            _ = origins[index].queue.popMin()
             return .skip(record.id, entry.isExcluded ? .filter : .budget)
         }
         return decide(entry, record.id, origin: index, at: now)
@@ -127,10 +128,10 @@ struct HostMachine: Sendable {
         case .rules(let rules) where rules.allows(entry.url.requestTarget):
             return start(entry, id, origin: index, at: now)
         case .rules, .disallowAll:
-            _ = origins[index].queue.removeFirst()
+            _ = origins[index].queue.popMin()
             return .skip(id, .robots)
         case .failed(let failure):
-            _ = origins[index].queue.removeFirst()
+            _ = origins[index].queue.popMin()
             let report = HostReport(failure, at: now)
             // A closed port does not count against a host that responds on another origin.
             let answersElsewhere =
@@ -151,13 +152,13 @@ struct HostMachine: Sendable {
     ) -> Step? {
         // Traps are checked only now, when the most is known about the host's pages.
         if entry.isJudged, traps?.refuses(entry.url, parent: entry.subject.parent) == true {
-            _ = origins[origin].queue.removeFirst()
+            _ = origins[origin].queue.popMin()
             return .skip(id, .trap)
         }
         guard politeness.allowsStart(at: now),
             session.allowsStart(entry.sessionUse, active: politeness.active)
         else { return nil }
-        _ = origins[origin].queue.removeFirst()
+        _ = origins[origin].queue.popMin()
         politeness.started(at: now)
         if entry.starts == 0 { budget.began(at: now) }
         return .fetch(id)
@@ -189,12 +190,11 @@ struct HostMachine: Sendable {
 
     /// Empties its queues. Some of the identifiers may be stale.
     mutating func removeAll() -> [RequestID] {
-        var ids: [RequestID] = []
-        while let next = delayed.removeLast() { ids.append(next.record.id) }
-        delayed = MinHeap()
+        var ids = delayed.unordered.map(\.record.id)
+        delayed = Heap()
         for index in origins.indices {
-            while let record = origins[index].queue.removeLast() { ids.append(record.id) }
-            origins[index].queue = MinHeap()
+            ids += origins[index].queue.unordered.map(\.id)
+            origins[index].queue = Heap()
         }
         return ids
     }
@@ -229,7 +229,7 @@ struct HostMachine: Sendable {
         wait.add(targetTurnAt, .sites)
         if let turn = address.turnAt { wait.add(turn, .addressDelay) }
         // A retry that obeys Retry-After is due a moment after the host.
-        if !hasNext, let retry = delayed.first?.notBefore, retry > wait.until.advanced(byMs: 100) {
+        if !hasNext, let retry = delayed.min?.notBefore, retry > wait.until.advanced(byMs: 100) {
             wait.add(retry, .backoff)
         }
         return wait
@@ -240,7 +240,7 @@ struct HostMachine: Sendable {
         guard hasResponded, trouble == nil, politeness.active == 0, tickets.isEmpty, delayed.count == 0 else {
             return false
         }
-        return origins.allSatisfy { if case .fetching = $0.robots { true } else { $0.queue.first == nil } }
+        return origins.allSatisfy { if case .fetching = $0.robots { true } else { $0.queue.min == nil } }
             && isFetching
     }
 
@@ -257,7 +257,7 @@ struct HostMachine: Sendable {
 
     /// Whether any of its requests waits for nothing but the host.
     func hasDueRequest(at now: LoopInstant) -> Bool {
-        origins.contains { $0.queue.count > 0 } || delayed.first.map { $0.notBefore <= now } == true
+        origins.contains { $0.queue.count > 0 } || delayed.min.map { $0.notBefore <= now } == true
     }
 
     /// Some URL on this host, for resolving its name. Nil if it has neither a ticket nor an origin.
@@ -283,22 +283,22 @@ struct HostMachine: Sendable {
     mutating func readyAt<Payload>(_ table: RequestTable<Payload>) -> LoopInstant? {
         if isDropped { return isAnyWaiting(table) ? LoopInstant(nanoseconds: 0) : nil }
         if politeness.isLost {
-            return isWaitedFor(table) ? LoopInstant(nanoseconds: 0) : delayed.first?.notBefore
+            return isWaitedFor(table) ? LoopInstant(nanoseconds: 0) : delayed.min?.notBefore
         }
         let best = bestOrigin(table)
         if let best, endsWithoutFetch(best) { return LoopInstant(nanoseconds: 0) }
         guard !politeness.isFull, !session.isTaken else { return nil }
         var workAt: LoopInstant?
         if let best {
-            if politeness.active > 0, let first = origins[best].queue.first,
+            if politeness.active > 0, let first = origins[best].queue.min,
                 session.isExclusive(table[first.id].sessionUse)
             {
                 return nil
             }
             workAt = LoopInstant(nanoseconds: 0)
         } else {
-            while let first = delayed.first, !table.contains(first.record.id) { _ = delayed.removeFirst() }
-            workAt = delayed.first?.notBefore
+            while let first = delayed.min, !table.contains(first.record.id) { _ = delayed.popMin() }
+            workAt = delayed.min?.notBefore
         }
         return workAt.map { max($0, politeness.nextStart) }
     }
@@ -337,9 +337,9 @@ struct HostMachine: Sendable {
     mutating func firstRecord<Payload>(
         ofOrigin index: Int, _ table: RequestTable<Payload>
     ) -> QueueRecord? {
-        while let first = origins[index].queue.first, !table.contains(first.id) {
-            _ = origins[index].queue.removeFirst()
+        while let first = origins[index].queue.min, !table.contains(first.id) {
+            _ = origins[index].queue.popMin()
         }
-        return origins[index].queue.first
+        return origins[index].queue.min
     }
 }

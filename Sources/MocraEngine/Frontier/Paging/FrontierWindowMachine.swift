@@ -1,3 +1,5 @@
+import DequeModule
+
 /// Decides which queued URLs of a persistent run are buffered in memory. Each host has a *window* of them.
 ///
 /// A host's rows are stored together, in fetch order (`FrontierKey`). Those before its `tail` are in memory.
@@ -80,7 +82,7 @@ struct FrontierWindowMachine: Sendable {
     /// The most rows that the reads in flight can return.
     private var awaited = 0
     /// The queue of cold hosts.
-    private var cold = FirstInFirstOut<UInt64>()
+    private var cold = Deque<UInt64>()
     /// Windows that are cold. `cold` also has stale entries, of hosts that were expedited.
     private var coldCount = 0
     /// The most warm hosts.

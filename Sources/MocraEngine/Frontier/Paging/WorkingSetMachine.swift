@@ -1,3 +1,4 @@
+import HeapModule
 import MocraFastPath
 
 /// Limits a lane to as few hosts as keep it busy, so that each host's connection is reused for many pages.
@@ -55,7 +56,7 @@ struct WorkingSetMachine: Sendable {
     }
 
     private struct Queue: Sendable {
-        var entries: MinHeap<Entry> = MinHeap()
+        var entries: Heap<Entry> = Heap()
         /// Entries that are not stale.
         var count = 0
     }
@@ -224,7 +225,7 @@ struct WorkingSetMachine: Sendable {
 
     /// Sorts the waiting hosts by their current ranks.
     private mutating func rank(at now: LoopInstant) {
-        (waitingForPage.entries, waitingForRobots.entries) = (MinHeap(), MinHeap())
+        (waitingForPage.entries, waitingForRobots.entries) = (Heap(), Heap())
         for host in hosts.indices where hosts[host].state == .waiting { insert(entry(for: host)) }
         ranksAt = now.advanced(byMs: max(500, hosts.count / 20))
     }
@@ -327,12 +328,12 @@ struct WorkingSetMachine: Sendable {
     }
 
     private static func first(_ queue: inout Queue, _ hosts: [Host], _ weights: DomainWeights?) -> Entry? {
-        while var entry = queue.entries.first {
+        while var entry = queue.entries.min {
             let isWaiting = hosts[entry.host].ticket == entry.ticket
             // Other hosts of its domain may have been charged since it was ranked.
             let rank = isWaiting ? weights?[hosts[entry.host].domain].rank ?? 0 : 0
             if isWaiting, rank <= entry.rank * 1.5 { return entry }
-            _ = queue.entries.removeFirst()
+            _ = queue.entries.popMin()
             entry.rank = rank
             if isWaiting { queue.entries.insert(entry) }
         }

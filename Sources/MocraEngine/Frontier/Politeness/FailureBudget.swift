@@ -1,3 +1,4 @@
+import HeapModule
 import MocraFastPath
 import Synchronization
 
@@ -182,7 +183,7 @@ struct FailureBudget: Sendable {
     private static func nextRetry(at host: HostMachine, now: LoopInstant) -> LoopInstant? {
         guard !host.isFetching else { return nil }
         return host.tickets.map(\.notBefore).min()
-            ?? (host.hasDueRequest(at: now) ? nil : host.delayed.first?.notBefore)
+            ?? (host.hasDueRequest(at: now) ? nil : host.delayed.min?.notBefore)
     }
 
     /// One or two pages that fail on a working site say nothing about their host.

@@ -1,3 +1,4 @@
+import HeapModule
 import MocraFastPath
 
 /// A pending fetch of a robots.txt, or of one of its redirects.
@@ -67,7 +68,7 @@ struct OriginQueue: Sendable {
     var isFailureTold = false
     /// Until this time, the next URL may use the rules even if they have expired.
     var robotsServeUntil = LoopInstant(nanoseconds: 0)
-    var queue = MinHeap<QueueRecord>()
+    var queue = Heap<QueueRecord>()
 }
 
 /// A URL's position in its origin's queue: by priority, then depth (breadth first), then discovery.

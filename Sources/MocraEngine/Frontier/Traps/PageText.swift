@@ -48,8 +48,8 @@ struct PageText: Sendable, Equatable {
         var index = 0
         while index < bytes.count {
             var byte = bytes[index]
-            if byte == UInt8(ascii: "%"), index + 2 < bytes.count, let high = hexValue(bytes[index + 1]),
-                let low = hexValue(bytes[index + 2])
+            if byte == UInt8(ascii: "%"), index + 2 < bytes.count, let high = bytes[index + 1].hexDigitValue,
+                let low = bytes[index + 2].hexDigitValue
             {
                 byte = high << 4 | low
                 index += 2
@@ -59,12 +59,6 @@ struct PageText: Sendable, Equatable {
         }
         set.insert(word.end())
         return set
-    }
-
-    private static func hexValue(_ byte: UInt8) -> UInt8? {
-        if ASCII.isDigit(byte) { return byte - 0x30 }
-        let letter = byte | 0x20
-        return letter &- 0x61 < 6 ? letter - 0x61 + 10 : nil
     }
 
     /// Merges pieces into groups with content-defined boundaries, so that a new piece changes only one group.

@@ -180,9 +180,7 @@ package struct QueueReport: Sendable {
     }
 
     private static func text(of key: FrontierKey) -> String {
-        [key.host, UInt64(key.order) << 32 | UInt64(key.depth), key.sequence].map { number in
-            let digits = String(number, radix: 16)
-            return String(repeating: "0", count: 16 - digits.count) + digits
-        }.joined(separator: "-")
+        [key.host, UInt64(key.order) << 32 | UInt64(key.depth), key.sequence].map(\.hexadecimal).joined(
+            separator: "-")
     }
 }

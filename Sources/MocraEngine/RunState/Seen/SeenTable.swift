@@ -1,3 +1,4 @@
+import DequeModule
 import MocraFastPath
 
 /// The seen set of one partition: the fate of every URL that it has found.
@@ -102,7 +103,7 @@ final class SeenTable {
     private var newEntries: Int = 0
     private var hosts: [UInt64: Host] = [:]
     /// The order of eviction, in which a host that was used gets a second chance.
-    private var order: FirstInFirstOut<Host> = FirstInFirstOut()
+    private var order: Deque<Host> = Deque()
     private var last: Host?
     private var touched: [Host] = []
     private var expected: [Key] = []
@@ -291,7 +292,7 @@ final class SeenTable {
     func dropLogs() {
         precondition(touched.isEmpty, "the seen set was not flushed")
         hosts = [:]
-        order = FirstInFirstOut()
+        order = Deque()
         logBytes = 0
         unwritten.hosts = [:]
         sealed = SealedRows(store, bytesMax: HostLog.bytesMax)

@@ -1,3 +1,5 @@
+import DequeModule
+
 /// Bounds the URLs in a lane's commits that the store has not written yet.
 ///
 /// A link takes about 700 bytes in a commit, and far less in its page's output. Pages with thousands of links
@@ -7,7 +9,7 @@ struct CommitBacklog<Waiter> {
     static var urlsMax: Int { 32_768 }
 
     private var urls: Int = 0
-    private var waiters: FirstInFirstOut<Waiter> = FirstInFirstOut()
+    private var waiters: Deque<Waiter> = Deque()
 
     /// Whether the bound is reached. A page must then `wait` before it builds its commit.
     var isFull: Bool { urls >= Self.urlsMax }

@@ -1,3 +1,4 @@
+import DequeModule
 import MocraFastPath
 
 /// Runs a module on the pages of web archives.
@@ -75,7 +76,7 @@ public struct ArchiveReplay: Sendable {
         let pagesMax: Int
         let sinks: [any Sink]
         var summary: Summary = Summary()
-        var pages: FirstInFirstOut<(task: Page, bytes: Int)> = FirstInFirstOut()
+        var pages: Deque<(task: Page, bytes: Int)> = Deque()
         var bytes: Int = 0
 
         /// Adds a page, and writes the oldest ones until the window has capacity for the next.

@@ -1,3 +1,4 @@
+import HeapModule
 import MocraFastPath
 
 /// Sends a run's responses to its archives before their module sees them.
@@ -65,7 +66,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         var page = archived(response, facts)
         page.isNotModified = isNotModified
         let host = attempt.services.host(of: attempt.id)
-        page.mayWait = host.update { $0.origins.contains { $0.queue.first != nil } }
+        page.mayWait = host.update { $0.origins.contains { $0.queue.min != nil } }
         // A postponed record would be lost if the page were committed and the process then ended.
         if isDurable { hold?.release() }
         attempt.writes += add(page, attempt.services.request(for: attempt.page), of: attempt.page)
