@@ -129,10 +129,10 @@ extension EngineConfiguration {
             }, "Minimum level to log."),
         ConfigurationKey(
             "logger.format", .node,
-            .choice(LoggerConfiguration.formatNames) {
-                $0.logger.formatName
+            .choice(LogFormat.allCases.map(\.rawValue)) {
+                $0.logger.format.rawValue
             } write: {
-                $0.logger.formatName = $1
+                $0.logger.format = LogFormat(rawValue: $1) ?? .text
             }, "Log format. \"pretty\" gives each field a line, and \"compact\" omits the date."),
     ]
 }

@@ -116,7 +116,7 @@ package struct EventBusConfiguration: Sendable, Equatable {
 
 /// The minimum severity of a node's log lines.
 public enum LogLevel: String, Sendable, CaseIterable {
-    case debug, info, warning, error
+    case trace, debug, info, warning, error
 }
 
 /// How a line of a node's log is written.
@@ -124,6 +124,10 @@ public enum LogFormat: String, Sendable, CaseIterable {
     case text
     /// One JSON object per line.
     case json
+    /// Each field has a line.
+    case pretty
+    /// Text without the date.
+    case compact
 }
 
 /// Section `logger`.
@@ -132,39 +136,14 @@ public struct LoggerConfiguration: Sendable, Equatable {
     public var format = LogFormat.text
     /// The destinations, each of which receives every line.
     public var outputs: [LogOutput] = [.console]
-    /// Lowers the level `.debug` to trace. The released `LogLevel` cannot gain a case.
-    private var isTracing = false
-    private var textLayout: TextLayout?
 
     public init() {}
-}
-
-extension LoggerConfiguration {
-    /// A variant of the format `.text`.
-    package enum TextLayout: String, Sendable, CaseIterable {
-        case pretty, compact
-    }
 
     static let levelNames = ["trace", "debug", "info", "warn", "warning", "error"]
-    static let formatNames = LogFormat.allCases.map(\.rawValue) + TextLayout.allCases.map(\.rawValue)
-
-    package var includesTrace: Bool { level == .debug && isTracing }
-    package var layout: TextLayout? { format == .text ? textLayout : nil }
 
     /// The value of `logger.level`.
     var levelName: String {
-        get { includesTrace ? "trace" : level.rawValue }
-        set {
-            isTracing = newValue == "trace"
-            level = isTracing ? .debug : newValue == "warn" ? .warning : LogLevel(rawValue: newValue) ?? .info
-        }
-    }
-
-    /// The value of `logger.format`.
-    var formatName: String {
-        get { layout?.rawValue ?? format.rawValue }
-        set {
-            (format, textLayout) = (LogFormat(rawValue: newValue) ?? .text, TextLayout(rawValue: newValue))
-        }
+        get { level.rawValue }
+        set { level = newValue == "warn" ? .warning : LogLevel(rawValue: newValue) ?? .info }
     }
 }

@@ -1,5 +1,5 @@
 // `mocra demo-site`: the synthetic web on loopback until a signal ends it.
-public import ArgumentParser
+package import ArgumentParser
 internal import FoundationEssentials
 internal import Glibc
 public import MocraDemoSite

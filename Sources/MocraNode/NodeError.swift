@@ -6,6 +6,8 @@ package enum NodeError: Error, Sendable, Equatable {
     case configuration(String)
     /// Its state could not be read or written.
     case store(StoreError)
+    /// The cluster has no leader, or cannot do this yet.
+    case clusterUnavailable(String)
     /// One of its state files is damaged.
     case damaged(path: String, reason: String)
     /// The API cannot listen at this address.
@@ -31,6 +33,7 @@ extension NodeError: CustomStringConvertible {
         switch self {
         case .configuration(let reason), .stuck(let reason), .state(let reason): reason
         case .store(let error): error.description
+        case .clusterUnavailable(let reason): "cluster: \(reason)"
         case .damaged(let path, let reason):
             "\(path) is damaged: \(reason); move it elsewhere to start the node without it"
         case .address(let address, let reason):

@@ -309,7 +309,7 @@ public final class NodeService: Service {
                     _ = try await dispatcher.dispatch(order)
                     break
                 } catch {
-                    guard error.isClusterUnavailable else { throw error }
+                    guard case .clusterUnavailable = error else { throw error }
                     // The cluster may still be forming. Cancellation ends the loop.
                     try? await Task.sleep(for: .milliseconds(250))
                 }

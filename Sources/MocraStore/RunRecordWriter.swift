@@ -81,16 +81,6 @@ package final class RunRecordWriter: Sendable {
         var batch = StoreBatch()
         for id in ids {
             let run = RunDirectory(of: id, in: dataDirectory)
-            if let stored = try store.database.value(.meta, SharedStore.recordKey(id)) {
-                guard run.hasOwnStore else { continue }
-                try run.refuseCopy(of: store)
-                // Version 0.1.0 can still run such a run, and then changes only the file.
-                guard let record = try SmallFile.load(run.recordPath), record != stored,
-                    (try? check(run.recordPath, record)) != nil
-                else { continue }
-                batch.put(.meta, SharedStore.recordKey(id), record)
-                continue
-            }
             guard try !store.hasRecord(of: id) else {
                 if run.hasOwnStore { try run.refuseCopy(of: store) }
                 continue

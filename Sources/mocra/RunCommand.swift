@@ -146,7 +146,8 @@ extension NodeError {
         case .configuration, .keys: ExitError.wrongUse
         case .store(let error): error.exitCode
         case .damaged: ExitError.disk
-        case .address, .stuck, .noModule, .noRun, .state, .full, .tooOften, .stopping: ExitError.failed
+        case .address, .stuck, .noModule, .noRun, .state, .full, .tooOften, .stopping, .clusterUnavailable:
+            ExitError.failed
         }
     }
 }

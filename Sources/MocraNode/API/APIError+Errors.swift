@@ -29,7 +29,7 @@ extension APIError {
         case .full: self.init(429, "full", text, retryAfterS: 10)
         case .tooOften(_, let seconds): self.init(429, "rate", text, retryAfterS: seconds)
         case .stopping: self.init(503, "stopping", text, retryAfterS: 30)
-        case .store(.io(NodeError.clusterPath, let reason)):
+        case .clusterUnavailable(let reason):
             self.init(503, "cluster_unavailable", reason, hint: "see GET /cluster/nodes", retryAfterS: 2)
         case .store, .damaged: self.init(503, "store", text, retryAfterS: 10)
         case .configuration, .address, .keys, .stuck: self.init(500, "internal", text)

@@ -58,20 +58,12 @@ struct ClusterLink: Sendable {
 }
 
 extension NodeError {
-    /// The path that marks a `store` error as "the cluster is unavailable". `NodeError` is public API, so it
-    /// cannot gain a case for that.
-    static let clusterPath = "cluster"
-
     init(_ error: ClusterError) {
         switch error {
-        case .unavailable(let reason): self = .store(.io(path: Self.clusterPath, reason: reason))
+        case .unavailable(let reason): self = .clusterUnavailable(reason)
         case .refused(let reason): self = .state(reason)
         case .configuration(let reason): self = .configuration(reason)
         case .storage(let reason): self = .store(.io(path: "raft", reason: reason))
         }
-    }
-
-    var isClusterUnavailable: Bool {
-        if case .store(.io(Self.clusterPath, _)) = self { true } else { false }
     }
 }

@@ -15,6 +15,7 @@ extension RunTableMachine.End {
             // A password file or a sink may soon be available again.
             var isTransient = error is SinkError || error is FetchError
             if case .store? = error as? NodeError { isTransient = true }
+            if case .clusterUnavailable? = error as? NodeError { isTransient = true }
             self = isTransient ? .waits("\(error)") : .failed("\(error)")
         }
     }

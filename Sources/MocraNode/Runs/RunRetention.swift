@@ -15,8 +15,6 @@ struct RunRetention {
     /// Finished runs whose end the cluster's control state has recorded. In a cluster, only these are
     /// archived.
     private var reported: Set<String> = []
-    /// Finished runs that stay in memory, because they have their own store.
-    private var pinned: Set<String> = []
     private var isRemoving: Bool = false
 
     /// Call it when a run's record changes, or when the run is removed.
@@ -73,14 +71,13 @@ struct RunRetention {
     }
 
     static func archiveLater(on manager: isolated RunManager) {
-        let count = manager.table.finishedCount - manager.retention.pinned.count
+        let count = manager.table.finishedCount
         guard manager.retention.rewritten == nil, !manager.isStopping, count >= recentMax + batchMax else {
             return
         }
         let isStandalone = manager.grants == nil
         let ready = manager.table.archivable.filter {
-            !manager.retention.pinned.contains($0)
-                && (isStandalone || manager.retention.reported.contains($0))
+            isStandalone || manager.retention.reported.contains($0)
         }
         guard ready.count > recentMax else { return }
         manager.retention.rewritten = []
@@ -106,10 +103,7 @@ struct RunRetention {
                 let record = manager.table.runs[id]
             else { continue }
             let directory = manager.files.directory(of: id)
-            // Version 0.1.0 can still change a run with its own store, so the node checks it at each start.
-            if RunDirectory(directory).hasOwnStore {
-                manager.retention.pinned.insert(id)
-            } else if record.state != .cancelled || !CancelledUploads.mayHaveLeftovers(in: directory) {
+            if record.state != .cancelled || !CancelledUploads.mayHaveLeftovers(in: directory) {
                 records.append(record)
             }
         }
@@ -131,17 +125,12 @@ struct RunRetention {
         }
         return true
     }
-
-    fileprivate mutating func forget(_ id: String) {
-        recordChanged(id)
-        pinned.remove(id)
-    }
 }
 
 extension RunManager {
     /// Removes a run that the table has forgotten, with its rows. `keepsFiles` leaves its directory.
     func remove(_ id: String, keepsFiles: Bool = false) {
-        retention.forget(id)
+        retention.recordChanged(id)
         records.remove(id, keepsFiles: keepsFiles)
     }
 

@@ -65,7 +65,8 @@ struct TaskRuns: Sendable {
         return switch error as? NodeError {
         case .noModule?, .state?, .configuration?: .failed(.config, "\(error)")
         case .tooOften(_, let seconds)?: .postponed(ms: seconds * 1_000)
-        case .full?, .stopping?, .store?, .damaged?, .stuck?, .noRun?, .address?, .keys?, nil:
+        case .full?, .stopping?, .store?, .clusterUnavailable?, .damaged?, .stuck?, .noRun?, .address?,
+            .keys?, nil:
             .overloaded("\(error)")
         }
     }

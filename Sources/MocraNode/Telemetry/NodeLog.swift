@@ -56,9 +56,7 @@ public final class NodeLog: Sendable {
     /// Applies a new level, format and outputs.
     func take(_ configuration: LoggerConfiguration) { self.configuration.withLock { $0 = configuration } }
 
-    fileprivate var level: Logger.Level {
-        configuration.withLock { $0.includesTrace ? .trace : $0.level.loggerLevel }
-    }
+    fileprivate var level: Logger.Level { configuration.withLock { $0.level.loggerLevel } }
 
     /// The latest lines, oldest first.
     func last(_ count: Int) -> [Line] { state.withLock { Array($0.lines.suffix(count)) } }
@@ -83,7 +81,7 @@ public final class NodeLog: Sendable {
         var message = "\(event.message)"
         let fields = metadata.merging(event.metadata ?? [:]) { $1 }.sorted { $0.key < $1.key }
         let style = configuration.withLock { $0 }
-        if style.format == .text, style.layout != .pretty {
+        if style.format == .text || style.format == .compact {
             // Skips the fields whose values the message already contains.
             for (name, value) in fields where unsafe strstr(message, "\(value)") == nil {
                 message += " \(name)=\(value)"
@@ -139,7 +137,7 @@ public final class NodeLog: Sendable {
         _ time: String, _ level: Logger.Level, _ message: String, _ fields: [(String, Logger.MetadataValue)],
         _ style: LoggerConfiguration
     ) -> [UInt8] {
-        switch style.layout {
+        switch style.format {
         case .pretty:
             let label = level.rawValue.uppercased().padding(toLength: 7, withPad: " ", startingAt: 0)
             let details = fields.map {
@@ -149,8 +147,8 @@ public final class NodeLog: Sendable {
         case .compact:
             let clock = time.dropFirst("2026-01-31T".count).prefix("07:05:09".count)
             return Array("\(clock) \(level.rawValue.prefix(1).uppercased()) \(message)\n".utf8)
-        case nil where style.format == .text: return Array("\(time) \(level.rawValue) \(message)\n".utf8)
-        case nil: break
+        case .text: return Array("\(time) \(level.rawValue) \(message)\n".utf8)
+        case .json: break
         }
         var writer = JSONWriter()
         writer.beginObject()
@@ -187,6 +185,7 @@ private struct NodeLogHandler: LogHandler {
 extension LogLevel {
     fileprivate var loggerLevel: Logger.Level {
         switch self {
+        case .trace: .trace
         case .debug: .debug
         case .info: .info
         case .warning: .warning

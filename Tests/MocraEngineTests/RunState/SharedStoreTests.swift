@@ -282,16 +282,6 @@ struct SharedStoreTests {
         #expect(try await loadRecords() == ["a": [1]] && RunDirectory(folder.file("runs/a")).isShared)
     }
 
-    @Test("a run with its own store has its record read from run.json")
-    func theRecordFileOfARunWithItsOwnStoreCounts() async throws {
-        try FileManager.default.createDirectory(
-            atPath: folder.file("runs/old/store"), withIntermediateDirectories: true)
-        for text in ["first", "changed by 0.1.0"] {
-            try folder.write("runs/old/run.json", text)
-            #expect(try await loadRecords() == ["old": Array(text.utf8)])
-        }
-    }
-
     @Test("a node ignores and reports a copied run directory, such as runs/a.bak", arguments: [true, false])
     func aCopyOfARunsDirectoryIsIgnored(hasOwnStore: Bool) async throws {
         try await makeNode()

@@ -8,7 +8,7 @@ struct XMLText {
     init(_ bytes: [UInt8]) {
         // The document has no links to resolve, so any URL will do.
         document = (try? WebURL("https://aws.invalid/")).map {
-            HTMLDocument(
+            unsafe HTMLDocument(
                 bytes.span.bytes, url: $0, contentType: .parse("application/xml; charset=utf-8"),
                 faults: ExtractionFaults())
         }
