@@ -17,7 +17,7 @@ int mocra_file_create_in_memory(void) {
 }
 
 int mocra_file_create_unnamed(const char *directory) {
-    int descriptor = open(directory, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0666);
+    int descriptor = open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0666);
     return descriptor < 0 ? -errno : descriptor;
 }
 

@@ -62,8 +62,9 @@ extension EngineConfiguration {
             "How long an idle connection stays open."),
         ConfigurationKey(
             "download_config.max_response_size", .run(job: .atMost, api: true, version: 1, widens: .never),
-            .number(\.download.fetch.maxResponseSizeBytes, 1_024...(1 << 30), .bytes),
-            "Maximum decompressed body size. A larger body is truncated and marked as such."),
+            .number(\.download.responseSizeBytes, 1_024...(1 << 30), .bytes),
+            "Maximum decompressed body size. A larger body is truncated and marked as such. Unless this is"
+                + " set, HTML, JSON, documents and archived bodies have higher limits."),
         ConfigurationKey(
             "download_config.max_file_size", .run(job: .atMost, api: true, version: 1, widens: .never),
             .optionalNumber(\.download.maxFileSizeBytes, 1...(1 << 50), .bytes),
@@ -91,7 +92,7 @@ extension EngineConfiguration {
         ConfigurationKey(
             "download_config.max_decompression_ratio", .api,
             .number(\.download.fetch.maxDecompressionRatio, 1...100_000, .count),
-            "A body that expands by more than this factor is rejected as a decompression bomb."),
+            "A body over 10 MiB that expands by more than this factor is rejected as a decompression bomb."),
         ConfigurationKey(
             "download_config.max_redirects", .run(job: .atMost, api: true, version: 1, widens: .never),
             .number(\.download.maxRedirects, 0...100, .count),

@@ -77,6 +77,7 @@ public struct DownloadConfiguration: Sendable, Equatable {
     public var enableRateLimit = true
     /// Distinguishes a configured pool size from the default of `fetch.poolSize` when the two are equal.
     private var pinsDefaultPoolSize = false
+    private var pinsDefaultResponseSize: Bool = false
 
     /// Connections per I/O loop; nil derives them from the descriptor limit and memory. Changing
     /// `fetch.poolSize` sets this too.
@@ -88,6 +89,21 @@ public struct DownloadConfiguration: Sendable, Equatable {
         }
     }
 
+    /// `fetch.maxResponseSizeBytes`, as its key sets it: even the default value then counts as given.
+    var responseSizeBytes: Int {
+        get { fetch.maxResponseSizeBytes }
+        set {
+            fetch.maxResponseSizeBytes = newValue
+            pinsDefaultResponseSize = newValue == Self.defaultResponseSize
+        }
+    }
+
+    /// Whether the user has given a response size, which then applies to all bodies that are not saved.
+    package var capsResponses: Bool {
+        pinsDefaultResponseSize || responseSizeBytes != Self.defaultResponseSize
+    }
+
+    private static let defaultResponseSize: Int = FetchConfiguration().maxResponseSizeBytes
     private static let defaultPoolSize = FetchConfiguration().poolSize
 
     public init() {

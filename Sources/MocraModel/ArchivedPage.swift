@@ -11,6 +11,8 @@ package struct ArchivedPage: Sendable {
     package var responseHead: [UInt8]
     /// Without chunk framing.
     package var body: [UInt8]
+    /// Set in place of `body`, for one that is too large for memory.
+    package var spool: BodySpool?
     /// The content coding that `body` still has; nil if it is decoded.
     package var coding: String?
     /// The gzip data from which `body` was decoded.
@@ -28,6 +30,8 @@ package struct ArchivedPage: Sendable {
     package var facts: [(name: String, value: String)] = []
     /// Whether its records may wait for a batch, because its host has other URLs to fetch meanwhile.
     package var mayWait: Bool = false
+
+    package var bodyBytes: Int { spool?.size ?? body.count }
 
     /// Whether other tools would decode a body as mocra has. Some of them know no chained codings, and stop
     /// after the first gzip member. A single, whole member ends with the decoded size (RFC 1952 §2.3.1).

@@ -22,8 +22,10 @@ public struct OwnedAnswer: Sendable {
     public var timing = DownloadTiming()
     public var remoteAddress: InternetAddress?
     public var origin = AnswerOrigin.network
-    /// Set if the body went to a file. `body` then holds its start, or nothing.
+    /// Set if the body was saved.
     package var savedFile: SavedFile?
+    /// The whole body, if `body` holds only its start, or nothing.
+    package var spool: BodySpool?
     package var isBodySkipped = false
     /// Set if the body is a rendered DOM.
     package var rendering: RenderResult?
@@ -110,7 +112,7 @@ public struct Download: ~Copyable, Sendable {
         status = answer.status
         timing = answer.timing
         wireBytes = answer.wireBytes
-        bodyBytes = answer.savedFile?.size ?? answer.body.count
+        bodyBytes = answer.spool?.size ?? answer.savedFile?.size ?? answer.body.count
         isTruncated = answer.isTruncated
         remoteAddress = answer.remoteAddress
         origin = answer.origin
@@ -133,7 +135,7 @@ public struct Download: ~Copyable, Sendable {
     }
 
     /// Whether the body is large media that was not downloaded in full.
-    var isBodySkipped: Bool {
+    package var isBodySkipped: Bool {
         switch content {
         case .lease(let response): return response.isBodySkipped
         case .owned(let answer): return answer.isBodySkipped
@@ -144,6 +146,13 @@ public struct Download: ~Copyable, Sendable {
         switch content {
         case .lease: return nil
         case .owned(let answer): return answer.savedFile
+        }
+    }
+
+    package var spool: BodySpool? {
+        switch content {
+        case .lease: return nil
+        case .owned(let answer): return answer.spool
         }
     }
 
@@ -244,9 +253,10 @@ public struct Download: ~Copyable, Sendable {
         case .owned(let answer):
             page.responseHead = HTTPHead.make(
                 status: answer.status, fields: answer.headers.map { ($0.name, $0.value) })
-            page.body = answer.body
+            page.spool = answer.spool
+            if answer.spool == nil { page.body = answer.body }
         }
-        page.isTruncated = isTruncated
+        page.isTruncated = isTruncated && page.spool == nil
         page.address = remoteAddress
         let declared = declaredType
         page.payloadType = withBody { PayloadType.identify($0, declared: declared) }

@@ -31,23 +31,28 @@ extension Response {
     /// Converts a PDF or office document for `loadedContent`, once. Does nothing for other responses.
     package func convertDocument() async {
         guard facts.searched.withLock({ $0.converted == nil }) else { return }
-        let saved = download.savedFile.map { savedCopy ?? $0 }
-        let onDisk = saved?.sample == nil && saved?.unpublished == nil ? saved : nil
-        if let file = onDisk {
-            let found = await DocumentFormat.of(fileAt: file.directory + "/" + file.path, size: file.size)
+        var source: DocumentConverter.Source?
+        if let spool = download.spool {
+            let (found, whole) = await Self.document(in: spool)
             facts.searched.withLock { $0.savedFormat = found }
+            source = whole
         }
         guard let format = documentFormat else { return }
-        let source: DocumentConverter.Source
-        if let file = onDisk {
-            source = .file(path: file.directory + "/" + file.path)
-        } else if isTruncated {
-            source = .truncated
-        } else {
-            source = .bytes(bodyCopy())
-        }
-        let converted = await DocumentConverter.convert(source, from: format)
+        let converted = await DocumentConverter.convert(
+            source ?? (isTruncated ? .truncated : .bytes(bodyCopy())), from: format)
         facts.searched.withLock { $0.converted = converted }
+    }
+
+    /// The format that a spool's bytes show, and where a converter finds them.
+    private static func document(in spool: BodySpool) async -> (DocumentFormat?, DocumentConverter.Source) {
+        if let path = spool.path, spool.file?.sealed == nil {
+            return (await DocumentFormat.of(fileAt: path, size: spool.size), .file(path: path))
+        }
+        // A converter cannot read an encrypted file, so it gets a copy in memory.
+        guard spool.size <= ResourcePlan.process.converterBytes / 4,
+            let bytes = await BlockingPool.disk.run({ try? spool.read(bytesMax: spool.size) })
+        else { return (nil, .truncated) }
+        return (unsafe DocumentFormat.of(body: bytes.span.bytes, type: nil, name: ""), .bytes(bytes))
     }
 
     /// As `content`, after `convertDocument`.

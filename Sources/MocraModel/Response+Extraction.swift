@@ -49,12 +49,17 @@ extension Response {
         let path = url.requestTarget.prefix { $0 != "?" }
         let isLines =
             contentType?.isJSONLines == true || path.hasSuffix(".jsonl") || path.hasSuffix(".ndjson")
-        let fresh = withBody { body in
+        var fresh = withBody { body in
             unsafe HTMLText.with(body, charset: charset, isMarkup: false) { text, _ in
                 Result { () throws(ExtractionError) in
                     try JSONBody.document(unsafe text.span, isLines: isLines, faults: faults)
                 }
             }
+        }
+        if isTruncated, case .failure(.malformed(let line, let column, _)) = fresh {
+            let size = HumanText.bytes(withBody { $0.byteCount })
+            let reason = "the response was truncated at \(size) (download_config.max_response_size)"
+            fresh = .failure(.malformed(line: line, column: column, reason: reason))
         }
         facts.searched.withLock { $0.json = fresh }
         return try fresh.get()

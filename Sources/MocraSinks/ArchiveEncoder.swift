@@ -10,6 +10,8 @@ package struct EncodedPage: Sendable {
     let refersTo: UUIDv7?
     /// The response or revisit record, and then the other records. Nil if compression ran out of memory.
     let bytes: (answer: [UInt8], others: [UInt8])?
+    /// The response record, if its body is too large for `bytes`.
+    let spooled: SpooledRecord?
     let indexEntry: WARCIndex.Entry?
     /// Set if later copies of the body can refer to this response.
     let original: ArchivedOriginal?
@@ -66,9 +68,14 @@ package final class ArchiveEncoder: Sendable {
         let body = earlier == nil ? page.body : []
         let gzipped = isCompressed && earlier == nil ? page.gzippedBody : nil
         let spliced = gzipped.flatMap { WARCMember.splice(records.answer, body: body, gzipped: $0) }
-        let answer =
+        let spooled =
+            earlier == nil
+            ? page.spool.map { SpooledRecord(record: records.answer, body: $0, isCompressed: isCompressed) }
+            : nil
+        let answer: [UInt8]? =
             others.count == records.others.count
-            ? spliced ?? bytes(of: records.answer, body: body, isPacked: isPacked) : nil
+            ? spooled.map { _ in [] } ?? spliced ?? bytes(of: records.answer, body: body, isPacked: isPacked)
+            : nil
         var kept = page
         if earlier == nil {
             // These records can only turn into a revisit. Freeing a large body would slow the writer down.
@@ -77,7 +84,8 @@ package final class ArchiveEncoder: Sendable {
         }
         return EncodedPage(
             page: kept, response: response, refersTo: earlier?.id,
-            bytes: answer.map { ($0, others.reduce([], +)) }, indexEntry: WARCIndex.Entry(records.answer),
+            bytes: answer.map { ($0, others.reduce([], +)) }, spooled: spooled,
+            indexEntry: WARCIndex.Entry(records.answer),
             original: records.original)
     }
 }

@@ -43,7 +43,7 @@ package final class ArchiveQueue: Sendable {
         let receipt = ArchiveReceipt()
         state.withLock { state in
             state.gathered.append(Gathered(page: page, receipt: receipt, onEncoded: onEncoded))
-            let action = state.machine.added(bytes: page.body.count, mayWait: page.mayWait, at: .now())
+            let action = state.machine.added(bytes: page.bodyBytes, mayWait: page.mayWait, at: .now())
             run(action, &state.gathered)
         }
         return receipt

@@ -70,7 +70,7 @@ struct ArchivedRecords: Sendable {
             ]
         }
         if earlier != nil || page.isTruncated { answer.fields.append(("WARC-Truncated", "length")) }
-        if earlier == nil, page.body.count >= Self.repeatedBytesMin {
+        if earlier == nil, page.bodyBytes >= Self.repeatedBytesMin {
             original = ArchivedOriginal(id: id, url: page.url, date: page.date)
         }
         others = [("application/http; msgtype=request", WARCRecord.Kind.request, page.request)].map {

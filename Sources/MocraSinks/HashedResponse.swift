@@ -9,12 +9,14 @@ struct HashedResponse: Sendable {
     /// The digest of the head and the body.
     let blockDigest: SHA1Digest
     let payload: ArchivedPayload
+    /// Why a spooled body could not be read. The digests are then wrong.
+    var failure: FileDescriptor.Failure?
 
     /// Hashes the pages together, which takes less time than one by one. The results are in the same order.
     static func all(of pages: [ArchivedPage]) -> [HashedResponse] {
         let heads = pages.map { page in
             HTTPHead.forStoredBody(
-                page.responseHead, bodyBytes: page.isHead ? nil : page.body.count,
+                page.responseHead, bodyBytes: page.isHead ? nil : page.bodyBytes,
                 isDecoded: page.coding == nil)
         }
         let longestFirst = pages.indices.sorted { pages[$0].body.count > pages[$1].body.count }
@@ -24,10 +26,29 @@ struct HashedResponse: Sendable {
             SHA1Digest(computed: Array(bytes[(number * digestBytes)...].prefix(digestBytes)))
         }
         return longestFirst.enumerated().sorted { $0.element < $1.element }.map { rank, index in
-            HashedResponse(
+            if let spool = pages[index].spool { return hash(heads[index], spool) }
+            return HashedResponse(
                 head: heads[index], blockDigest: digest(2 * rank),
                 payload: ArchivedPayload(digest: digest(2 * rank + 1), coding: pages[index].coding))
         }
+    }
+
+    private static func hash(_ head: [UInt8], _ spool: BodySpool) -> HashedResponse {
+        var block = ContentHasher.sha1()
+        var payload = ContentHasher.sha1()
+        var failure: FileDescriptor.Failure?
+        block.update(head.span)
+        do throws(FileDescriptor.Failure) {
+            try spool.forEachPiece { piece in
+                block.update(piece.span)
+                payload.update(piece.span)
+            }
+        } catch {
+            failure = error
+        }
+        return HashedResponse(
+            head: head, blockDigest: block.finishSHA1(),
+            payload: ArchivedPayload(digest: payload.finishSHA1(), coding: nil), failure: failure)
     }
 
     /// An array lends its address only to a closure, so this recurses until `lent` has all blocks.

@@ -13,7 +13,7 @@ package struct WARCFiles: ~Copyable {
         package init(facts: [(name: String, value: String)] = []) { self.facts = facts }
     }
 
-    /// The longest torn tail that a crash can leave. Recovery never truncates more.
+    /// The longest torn tail that a crash can leave, besides a spooled body. Recovery never truncates more.
     static let tornBytesMax = 64 << 20
     /// About the most of an index that a stop sorts, or a resume reads.
     static let quickIndexBytes: Int = 4 << 20
@@ -89,9 +89,15 @@ package struct WARCFiles: ~Copyable {
     /// Appends the records of a page; they reach the file with the next `commit`.
     package mutating func append(_ page: EncodedPage, from encoder: ArchiveEncoder) throws(SinkError) {
         try start(with: encoder)
+        if let failure = page.response.failure { throw .unreadableSpool(failure, for: path) }
         let page = encoder.confirm(page)
         let start = offset
-        try write(page.bytes?.answer)
+        if let spooled = page.spooled {
+            try spooled.write(path: path) { piece throws(SinkError) in if !piece.isEmpty { try write(piece) }
+            }
+        } else {
+            try write(page.bytes?.answer)
+        }
         if let entry = page.indexEntry {
             indexLines += entry.line(offset: start, length: offset - start, file: indexedFile)
         }
@@ -199,7 +205,9 @@ package struct WARCFiles: ~Copyable {
         } catch {
             // Never truncate a file that is not WARC at all.
             let isTorn = if case .truncated = error { true } else { end > 0 }
-            guard isTorn, length - end <= tornBytesMax else {
+            let start = try ExistingFile(path).read(end..<min(length, end + SpooledRecord.headsBytesMax))
+            guard isTorn, length - end <= tornBytesMax + SpooledRecord.storedBytesMax(ofRecordAt: start)
+            else {
                 throw .unfit(path: path, reason: "\(error)")
             }
         }

@@ -44,6 +44,12 @@ public final class WARCSink: Sink, ResponseSink, FileSink {
 
     public var name: String { "warc:\(path)" }
 
+    /// The directory of its files. Nil for a device or a descriptor, such as standard output.
+    package var directory: String? {
+        guard path != "-", !path.hasPrefix("/dev/"), !path.hasPrefix("/proc/") else { return nil }
+        return path.lastIndex(of: "/").map { String(path[...$0]) } ?? "."
+    }
+
     /// Opens the archive. With `appending`, an existing file is truncated after its last whole record.
     /// Otherwise the first page replaces it.
     ///

@@ -110,6 +110,8 @@ static void take_options(const mocra_loop *loop, fetch *item, const mocra_fetch_
     item->may_send = options->may_send;
     item->may_send_context = options->may_send_context;
     item->media_bytes_max = options->media_bytes_max;
+    item->html_bytes_max = options->html_bytes_max;
+    item->json_bytes_max = options->json_bytes_max;
     item->keeps_encoded = options->keeps_encoded && !options->stream_body;
     item->port = options->port;
     item->streams_body = options->stream_body;

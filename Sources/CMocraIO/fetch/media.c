@@ -1,4 +1,5 @@
-// Recognises responses whose body is media or an archive, which a crawl for pages need not download.
+// Recognises the responses that have a body limit of their own: media and archives, which a crawl for pages
+// need not download, and HTML and JSON, which are useless when cut.
 #include <string.h>
 #include <strings.h>
 
@@ -63,4 +64,23 @@ bool media_is_response(const mocra_http1_head *head, const uint8_t *data) {
     for (size_t i = 0; i < sizeof(binary_subtypes) / sizeof(binary_subtypes[0]); i++)
         if (take(data, &type, binary_subtypes[i])) return true;
     return false;
+}
+
+static bool ends_with(const uint8_t *data, mocra_span text, const char *suffix) {
+    uint32_t length = (uint32_t)strlen(suffix);
+    if (text.length < length) return false;
+    return strncasecmp((const char *)data + text.offset + text.length - length, suffix, length) == 0;
+}
+
+uint64_t media_parsed_limit(const fetch *owner) {
+    const mocra_http1_head *head = &owner->parsed;
+    const uint8_t *data = owner->response.head_data;
+    if (head->status < 200 || head->status > 299) return 0;
+    mocra_span field = mocra_http1_find(head, data, "content-type", strlen("content-type")).value;
+    mocra_span type = {field.offset, 0};
+    while (type.length < field.length && data[type.offset + type.length] != ';' &&
+           data[type.offset + type.length] != ' ')
+        type.length++;
+    if (ends_with(data, type, "/html") || ends_with(data, type, "/xhtml+xml")) return owner->html_bytes_max;
+    return ends_with(data, type, "json") || ends_with(data, type, "jsonl") ? owner->json_bytes_max : 0;
 }

@@ -200,6 +200,13 @@ static void limit_media(fetch *owner) {
         owner->body_limit = has_length ? 0 : owner->media_bytes_max;
 }
 
+// Raises the body limit for HTML and JSON, unless the body would be cut at that limit too.
+static void raise_parsed(fetch *owner) {
+    uint64_t limit = media_parsed_limit(owner);
+    bool may_fit = owner->parsed.framing != MOCRA_FRAMING_LENGTH || owner->parsed.content_length <= limit;
+    if (limit > owner->body_limit && may_fit) owner->body_limit = limit;
+}
+
 // Whether the body's content coding is to be removed. A range of an encoded body cannot be decoded.
 static bool decodes(const fetch *owner) {
     const mocra_http1_head *head = &owner->parsed;
@@ -223,6 +230,7 @@ static int begin_body(mocra_loop *loop, fetch *owner) {
     owner->body_limit = owner->body_bytes_max;
     if (!has_body) return MOCRA_OK;
     if (owner->media_bytes_max > 0) limit_media(owner);
+    if (owner->html_bytes_max > 0) raise_parsed(owner);
     if (receive_skips_body(owner)) return MOCRA_OK;
     if (decodes(owner)) {
         if (head->coding == MOCRA_CODING_UNKNOWN) return MOCRA_ERR_DECODE_UNKNOWN;

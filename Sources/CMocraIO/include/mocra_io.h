@@ -124,6 +124,8 @@ typedef struct mocra_fetch_options {
     uint64_t min_bytes_per_s;          // averaged over the body; 0: no minimum
     const mocra_proxy_options *proxy;  // NULL: none
     uint64_t media_bytes_max;          // a larger media body is not downloaded; 0: no such limit
+    uint64_t html_bytes_max;           // replaces a lower body_bytes_max for HTML
+    uint64_t json_bytes_max;           // the same for JSON
     bool idempotent;                   // may be retried over HTTP/1.1 after an HTTP/2 protocol error
     bool uses_search;                  // the search domains apply to the host, as they always do to a proxy
     bool keeps_encoded;                // fill the response's encoded_body

@@ -172,7 +172,9 @@ typedef struct fetch {
     uint64_t held_bytes;   // streamed bytes received and not yet released
     uint64_t body_bytes_max;
     uint64_t media_bytes_max;
-    uint64_t body_limit;  // for this response: body_bytes_max, or less for media
+    uint64_t html_bytes_max;
+    uint64_t json_bytes_max;
+    uint64_t body_limit;  // for this response: body_bytes_max, less for media, or more for HTML and JSON
     uint64_t min_bytes_per_s;
     uint64_t paused_at;
     uint64_t paused_ns;      // total time paused, which does not count toward the minimum rate
@@ -494,6 +496,8 @@ void http2_fallback_failed(mocra_loop *loop, const fetch *item, int error);
 // media.c
 // Whether this is a successful response with an audio, video, image, font, document or archive body.
 bool media_is_response(const mocra_http1_head *head, const uint8_t *data);
+// The fetch's own limit for the response if that is HTML or JSON, and otherwise 0.
+uint64_t media_parsed_limit(const fetch *owner);
 
 // stream.c
 // Queues a notification (NOTICE_…) for the caller.

@@ -15,10 +15,12 @@ struct PageReview: Sendable {
 
     private let stripsSessionIDs: Bool
     private let bodyBytesMax: Int
+    private let isCapped: Bool
 
     init(_ configuration: EngineConfiguration, hasLegacyDefaults: Bool) {
         stripsSessionIDs = configuration.frontier.stripSessionIDs && !hasLegacyDefaults
         bodyBytesMax = configuration.download.fetch.maxResponseSizeBytes
+        isCapped = configuration.download.capsResponses
     }
 
     /// The size above which a media body is not downloaded; nil if the module may read it.
@@ -39,7 +41,10 @@ struct PageReview: Sendable {
         if response.isBodySkipped, response.contentType?.essence != "application/octet-stream" { return }
         let (url, size) = (response.url, max(response.bodyBytes, response.wireBytes))
         let isLimited = response.isBodySkipped || size >= bodyBytesMax
-        output.warn(isLimited ? .responseTooLarge(url, limit: bodyBytesMax) : .responseIncomplete(url))
+        guard isLimited else { return output.warn(.responseIncomplete(url)) }
+        // HTML and JSON may have a higher limit.
+        let limit = max(bodyBytesMax, response.withBody { $0.byteCount })
+        output.warn(.responseTooLarge(url, limit: limit, isDefault: !isCapped))
     }
 
     /// Removes session ids from the links of an HTML page. URLs from API responses stay as they are.

@@ -27,6 +27,8 @@ final class StepRules: Sendable {
     let readsSavedBodies: Bool
     /// Whether the text of a PDF is extracted before the step's deadline starts.
     let readsPDFs: Bool
+    /// Whether `max_response_size` applies to all bodies even if it is not given.
+    let hasBodyCap: Bool
     /// Whether the crawl log gets a row for a request that is refused when dequeued, as by robots.txt.
     let logsRefusals: Bool
     /// The text with which a page's items report its gaps. The items must be objects that have members.
@@ -35,14 +37,15 @@ final class StepRules: Sendable {
 
     init(
         reach: Reach = .scope, saving: FileSaving? = nil, savesBeyondScope: Bool = true,
-        readsSavedBodies: Bool = false, readsPDFs: Bool = false, logsRefusals: Bool = false,
+        readsSavedBodies: Bool = false, readsPDFs: Bool = false, hasBodyCap: Bool = false,
+        logsRefusals: Bool = false,
         describeGaps: (@Sendable (PageGaps) -> String)? = nil, hooks: PageHooks? = nil
     ) {
         self.reach = reach
         self.saving = saving
         self.savesBeyondScope = savesBeyondScope
-        // A document in a shard has no file of its own to convert.
-        self.readsSavedBodies = readsSavedBodies || readsPDFs && saving?.fillsShards == true
+        self.readsSavedBodies = readsSavedBodies
+        self.hasBodyCap = hasBodyCap
         self.readsPDFs = readsPDFs
         self.logsRefusals = logsRefusals
         self.describeGaps = describeGaps

@@ -74,10 +74,10 @@ extension CrawlWarning {
             cause: "URLs longer than \(HumanText.count(limit)) bytes were not fetched")
     }
 
-    static func responseTooLarge(_ url: WebURL, limit: Int) -> CrawlWarning {
+    static func responseTooLarge(_ url: WebURL, limit: Int, isDefault: Bool) -> CrawlWarning {
         CrawlWarning(
             "response_size_limit", at: url,
-            severity: limit == FetchConfiguration().maxResponseSizeBytes ? .limit : .warning,
+            severity: isDefault ? .limit : .warning,
             cause: "responses were truncated at \(HumanText.bytes(limit))")
     }
 

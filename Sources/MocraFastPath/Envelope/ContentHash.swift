@@ -52,13 +52,18 @@ extension ContentHash: CustomStringConvertible {
     public var description: String { bytes.hexadecimal }
 }
 
-/// An incremental SHA-256 hasher.
+/// An incremental hasher, for SHA-256 unless it is made by `sha1`.
 @safe package struct ContentHasher: ~Copyable {
     private let context: OpaquePointer
 
-    package init() {
-        guard let context = unsafe EVP_MD_CTX_new(), unsafe EVP_DigestInit_ex(context, EVP_sha256(), nil) == 1
-        else { preconditionFailure("OpenSSL failed to compute SHA-256") }
+    package init() { unsafe self.init(EVP_sha256()) }
+
+    /// A hasher that ends with `finishSHA1`.
+    package static func sha1() -> ContentHasher { unsafe ContentHasher(EVP_sha1()) }
+
+    private init(_ algorithm: OpaquePointer?) {
+        guard let context = unsafe EVP_MD_CTX_new(), unsafe EVP_DigestInit_ex(context, algorithm, nil) == 1
+        else { preconditionFailure("OpenSSL failed to start a hash") }
         unsafe self.context = context
     }
 
@@ -71,10 +76,20 @@ extension ContentHash: CustomStringConvertible {
 
     /// Returns the hash of all pieces. The hasher must not be used afterwards.
     package mutating func finish() -> ContentHash {
-        var digest = [UInt8](repeating: 0, count: 32)
-        guard unsafe EVP_DigestFinal_ex(context, &digest, nil) == 1, let hash = ContentHash(stored: digest)
-        else { preconditionFailure("the hash was already finalized") }
+        guard let hash = ContentHash(stored: digest()) else { preconditionFailure("the hash is not SHA-256") }
         return hash
+    }
+
+    /// As `finish`.
+    package mutating func finishSHA1() -> SHA1Digest { SHA1Digest(computed: digest()) }
+
+    private mutating func digest() -> [UInt8] {
+        var digest = [UInt8](repeating: 0, count: 32)
+        var length: UInt32 = 0
+        let done = unsafe EVP_DigestFinal_ex(context, &digest, &length)
+        precondition(done == 1, "the hash was already finalized")
+        digest.removeLast(digest.count - Int(length))
+        return digest
     }
 }
 

@@ -80,6 +80,9 @@ public struct FetchRequest: Sendable {
     /// The largest audio, video, image, font, document or archive body to download. A response that declares
     /// a larger one ends after its headers, and one without a length is truncated here. Nil: no such limit.
     package var mediaBytesMax: Int?
+    /// Higher limits for a successful response of these types. Nil leaves them at `bodyBytesMax`.
+    package var htmlBytesMax: Int?
+    package var jsonBytesMax: Int?
     /// Keeps a compressed body as it was received, beside the decoded one.
     package var keepsEncodedBody: Bool = false
     /// Makes a stream that fails deliver everything it has received before its error. Otherwise the error

@@ -17,25 +17,23 @@ package final class FileWriter: @unchecked Sendable {
     private typealias Failure = FileDescriptor.Failure
 
     /// A body up to this size stays in memory until it is published.
-    package static let heldBytesMax: Int = 512 << 10
+    package static let heldBytesMax: Int = BodySpool.heldBytesMax
     /// Makes choosing a name and taking it one step, and likewise making a folder and noting that.
     private static let naming = Mutex(())
     /// Its threads mostly wait, and a file system serves concurrent syncs with one commit of its journal.
     private static let syncing: BlockingPool = BlockingPool(name: "mocra-sync", threadsMax: 32)
     private static let directories: DirectorySyncs = DirectorySyncs(on: syncing)
 
+    package let spool: BodySpool = BodySpool()
     let name: FileName
     private let directory: String
     private let defersPublishing: Bool
-    private var held: [UInt8] = []
     private var published: SavedFile?
     private let store: (any RemoteFileStore)?
     private let isOwnContent: (@Sendable ([UInt8]) -> Bool)?
-    private var file: FileDescriptor?
     /// Nil while the file has no name at all.
     private var temporaryPath: String?
     private var hasher = ContentHasher()
-    private var size = 0
 
     /// - Parameters:
     ///   - defersPublishing: Whether `finish` leaves a local file `unpublished`.
@@ -48,6 +46,8 @@ package final class FileWriter: @unchecked Sendable {
         self.isOwnContent = isOwnContent
         (self.directory, self.name, store) = (directory, name, RemoteFiles.store(for: directory))
     }
+
+    private var size: Int { spool.size }
 
     deinit {
         if let temporaryPath { unsafe unlink(temporaryPath) }
@@ -62,10 +62,8 @@ package final class FileWriter: @unchecked Sendable {
         -> SavedFile
     {
         guard let store else {
-            if file == nil, bytes.count <= Self.heldBytesMax {
-                held = bytes
+            if spool.hold(bytes) {
                 hasher.update(bytes.span)
-                size = bytes.count
             } else {
                 try await append(bytes)
             }
@@ -95,20 +93,10 @@ package final class FileWriter: @unchecked Sendable {
         }
     }
 
-    /// Hands over the body of an `unpublished` file. Blocks.
+    /// Reads the body of an `unpublished` file. Blocks.
     func forEachPiece(_ take: ([UInt8]) throws(FileDescriptor.Failure) -> Void) throws(FileDescriptor.Failure)
     {
-        guard let spool = file.take() else { return try take(exchange(&held, with: [])) }
-        defer { withExtendedLifetime(spool) {} }
-        // The descriptor is open only for writing.
-        let source = try FileDescriptor.raw(temporaryPath ?? "/proc/self/fd/\(spool.number)")
-        for offset in stride(from: 0, to: size, by: 1 << 20) {
-            let count = min(1 << 20, size - offset)
-            let piece = try source.read(from: offset, bytesMax: count)
-            guard piece.count == count else { throw Failure(EIO) }
-            try take(piece)
-        }
-        if let path = temporaryPath.take() { unsafe unlink(path) }
+        try spool.forEachPiece(take)
     }
 
     /// The file that `finish` would replace with these bytes, and whether it has them already.
@@ -130,26 +118,18 @@ package final class FileWriter: @unchecked Sendable {
 
     private func sinkError(_ error: Failure) -> SinkError {
         let parts = store == nil ? [directory] + name.directories + [name.last] : [TemporaryFiles.parent]
-        let path = parts.joined(separator: "/")
-        let isFull = [ENOSPC, EDQUOT, EFBIG].contains(error.code)
-        return isFull ? .diskFull(path: path) : .cannotWrite(path: path, reason: error.reason)
+        return SinkError(error, writing: parts.joined(separator: "/"))
     }
 
     // MARK: On a disk thread
 
     private func write(_ bytes: [UInt8]) throws(Failure) -> FileDescriptor {
-        if file == nil { file = try create() }
-        guard let file else { preconditionFailure("the file was just created") }
-        try file.write(bytes)
         hasher.update(bytes.span)
-        size += bytes.count
-        return file
+        return try spool.write(bytes, creating: create)
     }
 
     private func create() throws(Failure) -> FileDescriptor {
-        if store != nil {
-            return try TemporaryFiles.unnamed(key: DataKeys.isActive ? DataKeys.ephemeralKey : nil)
-        }
+        if store != nil { return try BodySpool.temporaryFile(in: []) }
         if DataKeys.key(for: directory + "/" + name.last) != nil { throw Failure(DataKeys.unsupportedCode) }
         DirectoryWatch.check(directory)
         try DurableFile.makeDirectories(directory)
@@ -159,7 +139,7 @@ package final class FileWriter: @unchecked Sendable {
         // The lock keeps concurrent writers apart.
         for attempt in 0..<FileName.attemptsMax {
             let path = "\(directory)/.\(name.source)-\(attempt).part"
-            let file = try FileDescriptor(path, flags: O_WRONLY | O_CREAT | O_NOFOLLOW)
+            let file = try FileDescriptor(path, flags: O_RDWR | O_CREAT | O_NOFOLLOW)
             if flock(file.number, LOCK_EX | LOCK_NB) != 0, errno == EWOULDBLOCK { continue }
             temporaryPath = path
             guard ftruncate(file.number, 0) == 0 else { throw Failure(errno) }
@@ -192,8 +172,8 @@ package final class FileWriter: @unchecked Sendable {
 
     /// Syncs the content and names it. Also returns the directories that lead to it, still unsynced.
     private func place(_ hash: ContentHash) throws(Failure) -> (SavedFile, [String]) {
-        let file = if let spool = self.file.take() { spool } else { try create() }
-        try file.write(exchange(&held, with: []))
+        let file = if let file = spool.file { file } else { try create() }
+        if spool.file == nil { try file.write(try spool.read(bytesMax: size)) }
         unsafe mocra_file_set_source(file.number, name.source)
         try file.sync()
         try SavedFileLog.of(directory)?.add(name.source, hash)
@@ -306,5 +286,12 @@ package final class FileWriter: @unchecked Sendable {
     private static func status(of path: String) -> stat? {
         var status = stat()
         return unsafe lstat(path, &status) == 0 ? status : nil
+    }
+}
+
+extension SinkError {
+    init(_ error: FileDescriptor.Failure, writing path: String) {
+        let isFull = [ENOSPC, EDQUOT, EFBIG].contains(error.code)
+        self = isFull ? .diskFull(path: path) : .cannotWrite(path: path, reason: error.reason)
     }
 }

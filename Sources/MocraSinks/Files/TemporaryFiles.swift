@@ -15,8 +15,10 @@ package enum TemporaryFiles {
     }
 
     /// Opens a file for reading and writing that disappears with its descriptor.
-    package static func unnamed(key: DataKey? = nil) throws(FileDescriptor.Failure) -> FileDescriptor {
-        var template = Array("\(parent)/mocra-XXXXXX".utf8CString)
+    package static func unnamed(in directory: String = parent, key: DataKey? = nil) throws(FileDescriptor
+        .Failure) -> FileDescriptor
+    {
+        var template = Array("\(directory)/mocra-XXXXXX".utf8CString)
         let number = unsafe mkstemp(&template)
         guard number >= 0 else { throw FileDescriptor.Failure(errno) }
         let file = try FileDescriptor(

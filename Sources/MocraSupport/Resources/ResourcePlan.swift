@@ -122,6 +122,10 @@ package struct ResourcePlan: Sendable {
     /// For the bodies and items that all runs and shards of a node have on the way to their outputs.
     package var outputBytes: Int { loops * archiveBytesPerLoop }
 
+    /// The largest HTML or JSON body. With its tree and its output it takes about eight times as much, on
+    /// each parser thread.
+    package var parsedBodyBytes: Int { min(bodyBytes / parsers / 7 / Self.mib, 64) * Self.mib }
+
     /// What each part of the process takes when it is full. `count` is that of its threads or connections.
     package var budgets: [(name: String, count: Int?, bytes: Int)] {
         func each(_ name: String, _ count: Int, _ bytes: Int) -> (String, Int?, Int) {

@@ -116,7 +116,8 @@ package final class CachingLane<Base: DownloadLane>: DownloadLane {
         }
         let isStorable = CacheRules.isStorable(status: download.status, headers)
         let isPage = ttl != nil && CacheRules.pages.contains(download.status)
-        guard isStorable || isPage, !download.isTruncated, download.savedFile == nil else { return download }
+        guard isStorable || isPage, !download.isTruncated, download.savedFile == nil, download.spool == nil
+        else { return download }
         // A response that is stored only for the fixed TTL is stale for requests without one.
         let freshUntil =
             isStorable

@@ -1,66 +1,63 @@
 import MocraFastPath
 import Synchronization
 
-/// Fetches a response as a stream, and decides from its headers whether the body goes to a file.
+/// Fetches a response whose body may go to a spool, and runs the actions of its `DownloadMachine`.
 ///
-/// A file has its own size limit, and no total timeout while its run has time. The idle timeout and the
-/// minimum rate still apply.
-/// A broken one continues within the same fetch if it can, so its response looks like an unbroken one.
-/// Any other body is collected within the usual limits.
+/// A step that saves files gets each response as a stream. Any other gets it as usual, and asks for the rest
+/// only if it is too large for memory. A spooled body has no total timeout while its run has time. The idle
+/// timeout and the minimum rate still apply.
 final class BodySaver: Sendable {
     /// Whether a response with these headers and first bytes may go to a file before any stage has seen it.
     typealias Rule = @Sendable ([HeaderField], [UInt8]) -> Bool
 
-    let saving: FileSaving
-    private let mayStream: Rule?
-    private let patience: UploadPatience?
-    /// Whether the start of a saved body stays in memory even if it is not text, as an archive needs.
-    private let keepsBodies: Bool
-    /// The defaults for a request without limits of its own.
-    private let timeoutMs: Int
-    private let bodyBytesMax: Int
-    private let fileBytesMax: Int?
-    private let host: any DownloadHost
-    /// Whether the run has reached its time limit.
-    private let isOvertime: @Sendable () -> Bool
-    /// Ends the run. The fetch then fails as cancelled, which leaves its page queued.
-    private let fail: @Sendable (SinkError) -> Void
+    /// What the fetch and the stages around it tell each other.
+    struct Notes {
+        /// Whether a redirect's source can renew the URL.
+        var isSigned: Bool = false
+        /// Before the fetch, a download to continue. After it, one whose URL was refused.
+        var interrupted: BodyTransfer?
+        /// Whether the body has failed for lack of disk space.
+        var lacksSpace: Bool = false
+    }
+
+    /// How the requests for the rest of a body have ended.
+    private enum Outcome {
+        case response(OwnedAnswer)
+        case mustRestart(FetchError)
+    }
+
+    /// What one fetch knows while it runs.
+    private struct Fetch {
+        let loop: RingLoop
+        let timeoutAt: LoopInstant
+        var requested: (@Sendable () -> Void)?
+        /// Why the latest response or request has failed.
+        var failure: FetchError = FetchError(
+            kind: .reset, code: "TRUNCATED", message: "the server did not confirm the end of the file",
+            isRetryable: true)
+        /// The response to a URL that seems to have expired.
+        var refusal: OwnedAnswer?
+    }
 
     private final class Progress: Sendable {
         let isOver: Atomic<Bool> = Atomic(false)
     }
 
-    /// A file on its way to its writer, from one stream or several.
-    private struct Transfer {
-        let writer: FileWriter
-        let keptBytes: Int
-        let timeoutAt: LoopInstant
-        var ranges: RangeContinuation?
-        var buffer: [UInt8]
-        var written: Int = 0
-        /// The last bytes that were written, as many as a continuation may repeat.
-        var tail: [UInt8] = []
-
-        var size: Int { written + buffer.count }
-        var overlap: [UInt8] { (tail + buffer).suffix(ranges?.overlap ?? 0) }
-    }
-
-    private static let writeBytes = 256 << 10
+    let saving: FileSaving?
+    let notes: Mutex<Notes> = Mutex(Notes())
+    private let use: BodyUse
+    private let limits: SpoolLimits
+    private let mayStream: Rule?
+    private let host: any DownloadHost
 
     init(
-        _ saving: FileSaving, keepsBodies: Bool, _ limits: FetchConfiguration, fileBytesMax: Int?,
-        mayStream: Rule?, patience: UploadPatience?, host: any DownloadHost,
-        isOvertime: @escaping @Sendable () -> Bool, fail: @escaping @Sendable (SinkError) -> Void
+        _ saving: FileSaving?, _ use: BodyUse, _ limits: SpoolLimits, mayStream: Rule?, host: any DownloadHost
     ) {
-        self.fileBytesMax = fileBytesMax
-        self.mayStream = mayStream
-        self.patience = patience
-        self.host = host
-        self.isOvertime = isOvertime
         self.saving = saving
-        self.keepsBodies = keepsBodies
-        self.fail = fail
-        (timeoutMs, bodyBytesMax) = (limits.timeoutMs, limits.maxResponseSizeBytes)
+        self.use = use
+        self.limits = limits
+        self.mayStream = mayStream
+        self.host = host
     }
 
     /// Call it on the loop's thread.
@@ -68,63 +65,214 @@ final class BodySaver: Sendable {
         _ request: FetchRequest, on loop: RingLoop, requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
         let startedAt = LoopInstant.now()
-        var unlimited = request
-        unlimited.timeoutMs = request.timeoutMs ?? timeoutMs
-        unlimited.bodyBytesMax = 1 << 60
-        unlimited.mediaBytesMax = nil
-        unlimited.keepsPartialBody = true
-        var stream = try await loop.stream(unlimited)
+        var cut: OwnedAnswer?
+        if saving == nil, notes.withLock({ $0.interrupted == nil }) {
+            let download = Download(try await loop.fetch(request, requested: requested))
+            guard download.isTruncated, request.method == "GET" else { return download }
+            var answer = download.owned()
+            answer.isBodySkipped = download.isBodySkipped
+            guard use.spools(answer, of: request.url) else { return download }
+            cut = answer
+        }
+        return Download(
+            try await stream(request, after: cut, on: loop, requested: requested, since: startedAt))
+    }
+
+    /// - Parameter cut: The response to an ordinary fetch of the same request, which was too large.
+    @inline(never)
+    private func stream(
+        _ request: FetchRequest, after cut: OwnedAnswer?, on loop: RingLoop,
+        requested: (@Sendable () -> Void)?,
+        since startedAt: LoopInstant
+    ) async throws(FetchError) -> OwnedAnswer {
+        var fetch = Fetch(
+            loop: loop, timeoutAt: startedAt.advanced(byMs: request.timeoutMs ?? limits.timeoutMs),
+            requested: cut == nil ? requested : nil)
         let progress = Progress()
         defer { progress.isOver.store(true, ordering: .relaxed) }
-        // A stream does not report when its request was sent, so `requested` is called once the response
-        // begins.
-        if let requested { loop.post { if !progress.isOver.load(ordering: .relaxed) { requested() } } }
-        var answer = OwnedAnswer(status: stream.status, headers: stream.headers)
-        answer.timing = DownloadTiming(stream.timing)
-        answer.connection = stream.connection
-        answer.remoteAddress = stream.connection?.address
-        let typeField = ContentType.field(in: answer.headers)
-        let type = typeField.flatMap(ContentType.parse)
-        let length = stream.header("content-length").flatMap { Int($0) }.map { max(0, $0) }
-        var limit = request.bodyBytesMax ?? bodyBytesMax
-        while !FileSaving.tellsType(answer.body), try await Self.read(&stream, into: &answer.body) {}
-        let headers = answer.headers
-        let header = { (name: String) in
-            name == "content-type" ? typeField : headers.first { $0.isNamed(name) }?.value
+        if let requested = fetch.requested {
+            fetch.requested = { loop.post { if !progress.isOver.load(ordering: .relaxed) { requested() } } }
         }
-        if mayStream?(headers, answer.body) != false,
-            let writer = saving.writer(
-                for: request.url.foldingSpelling, status: stream.status, head: answer.body, header: header)
-        {
-            stream.liftTotalTimeout()
-            let keptBytes = keepsBodies || type?.isText != false ? limit : 0
-            // The length of a compressed body is not that of the file.
-            if header("content-encoding") == nil { try checkSize(length ?? 0) }
-            var transfer = Transfer(
-                writer: writer, keptBytes: keptBytes,
-                timeoutAt: startedAt.advanced(byMs: request.timeoutMs ?? timeoutMs),
-                ranges: RangeContinuation(unlimited, status: answer.status, headers: headers),
-                buffer: answer.body)
-            answer.body = []
-            var failure = try await save(&stream, &transfer, in: &answer)
-            while let broken = failure {
-                failure = try await saveRest(&transfer, after: broken, on: loop, in: &answer)
-            }
-        } else {
-            // An error page under a file's type is read, so that it is not mistaken for a skipped file.
-            let isMedia = unsafe type?.isText == false && !FileSaving.isNoFile(answer.body.span.bytes)
-            let mediaLimit = isMedia ? request.mediaBytesMax : nil
-            if let mediaLimit { limit = length ?? 0 > mediaLimit ? 0 : mediaLimit }
-            try await collect(&stream, upTo: limit, in: &answer)
-            answer.isBodySkipped = answer.isTruncated && mediaLimit != nil
+        var answer: OwnedAnswer
+        do throws(FetchError) {
+            answer = try await download(request, after: cut, &fetch)
+        } catch {
+            if error.code == BodyTransfer.diskReserveCode { notes.withLock { $0.lacksSpace = true } }
+            throw error
         }
         // A stream does not count the bytes on the wire.
-        let received = answer.savedFile?.size ?? answer.body.count
-        answer.wireBytes = answer.headers.reduce(min(length ?? received, received)) {
+        let received = answer.spool?.size ?? answer.body.count
+        let length = CacheRules.value("content-length", answer.headers).flatMap { Int($0) } ?? received
+        answer.wireBytes = answer.headers.reduce(max(0, min(length, received))) {
             $0 + $1.name.utf8.count + $1.value.utf8.count + 4
         }
         answer.timing.totalUs = Int((LoopInstant.now().nanoseconds - startedAt.nanoseconds) / 1_000)
-        return Download(answer)
+        return answer
+    }
+
+    /// Continues from the bytes that there are, or else starts from the first.
+    private func download(_ request: FetchRequest, after cut: OwnedAnswer?, _ fetch: inout Fetch)
+        async throws(FetchError) -> OwnedAnswer
+    {
+        var transfer = notes.withLock { $0.interrupted.take() }
+        transfer?.machine.renew(unlimited(request))
+        if let cut {
+            try await host.takeTurn(afterMs: 0)
+            if !cut.body.isEmpty, CacheRules.value("accept-ranges", cut.headers) == "bytes" {
+                transfer = self.transfer(cut, to: request, writer: nil)
+                transfer?.machine.paused()
+            }
+        }
+        if let transfer, transfer.machine.canContinue {
+            let action = try await requestRest(transfer, &fetch)
+            if case .response(let answer) = try await run(action, transfer, &fetch) { return answer }
+            try await host.takeTurn(afterMs: 0)
+        }
+        let answer = try await start(request, &fetch)
+        // A URL that works only once keeps what it has delivered.
+        guard let cut, answer.status != 200, ErrorKind(status: answer.status)?.isTransient != true,
+            notes.withLock({ $0.interrupted == nil })
+        else { return answer }
+        return cut
+    }
+
+    /// Sends the request itself, and decides from the start of its response where the body goes.
+    private func start(_ request: FetchRequest, _ fetch: inout Fetch) async throws(FetchError) -> OwnedAnswer
+    {
+        var stream = try await open(unlimited(request), &fetch)
+        var answer = Self.head(of: stream)
+        while !FileSaving.tellsType(answer.body), try await Self.read(&stream, into: &answer.body) {}
+        let type = answer.declaredType
+        var limit = limits.memoryBytesMax(for: request, type)
+        let writer =
+            mayStream?(answer.headers, answer.body) == false ? nil : writer(for: answer, of: request.url)
+        let length = DownloadMachine.length(in: answer.headers) ?? 0
+        if writer != nil || length > limit && request.method != "HEAD" && use.spools(answer, of: request.url)
+        {
+            stream.liftTotalTimeout()
+            let transfer = transfer(answer, to: request, writer: writer)
+            switch try await run(try await receive(stream, transfer, &fetch), transfer, &fetch) {
+            case .response(let answer): return answer
+            case .mustRestart(let failure): throw failure
+            }
+        }
+        // An error page under a file's type is read, so that it is not mistaken for a skipped file.
+        let isMedia = unsafe type?.isText == false && !FileSaving.isNoFile(answer.body.span.bytes)
+        let mediaLimit = isMedia ? request.mediaBytesMax : nil
+        if let mediaLimit { limit = length > mediaLimit ? 0 : mediaLimit }
+        try await collect(&stream, upTo: limit, in: &answer)
+        answer.isBodySkipped = answer.isTruncated && mediaLimit != nil
+        return answer
+    }
+
+    /// Runs the machine's actions until the download has ended.
+    private func run(_ first: DownloadMachine.Action, _ transfer: BodyTransfer, _ fetch: inout Fetch)
+        async throws(FetchError) -> Outcome
+    {
+        var action = first
+        while case .request(let pauseMs) = action {
+            guard fetch.failure.isRetryable, !limits.isOvertime() else { throw fetch.failure }
+            try await host.takeTurn(afterMs: pauseMs)
+            action = try await requestRest(transfer, &fetch)
+        }
+        if action == .finish { return .response(try await transfer.finish()) }
+        guard action == .expire, let refusal = fetch.refusal else { return .mustRestart(fetch.failure) }
+        notes.withLock { $0.interrupted = transfer }
+        return .response(refusal)
+    }
+
+    /// Sends the machine's next request, and passes on all of its response.
+    ///
+    /// Swift 6.3 never finishes compiling an asynchronous loop that replaces its stream, if it has debug
+    /// information and TSan.
+    private func requestRest(_ transfer: BodyTransfer, _ fetch: inout Fetch) async throws(FetchError)
+        -> DownloadMachine.Action
+    {
+        var request = transfer.machine.nextRequest
+        transfer.cookies.add(to: &request)
+        let startedAt = LoopInstant.now()
+        var stream: FetchStream
+        do throws(FetchError) {
+            stream = try await open(request, &fetch)
+        } catch {
+            if Task.isCancelled { throw .cancellation }
+            return transfer.machine.ended(isOrderly: false)
+        }
+        var answer = Self.head(of: stream)
+        await host.report(status: answer.status, headers: answer.headers, startedAt: startedAt)
+        transfer.cookies.take(from: answer.headers, of: request.url)
+        let action = transfer.machine.responded(status: answer.status, headers: answer.headers)
+        if action == .expire {
+            // The status is all that counts.
+            try? await collect(&stream, upTo: limits.bodyBytesMax, in: &answer)
+            fetch.refusal = answer
+        }
+        guard action == .receive else { return action }
+        stream.liftTotalTimeout()
+        return try await receive(stream, transfer, &fetch)
+    }
+
+    /// Passes on a response's body, until the machine wants something else.
+    private func receive(_ stream: consuming FetchStream, _ transfer: BodyTransfer, _ fetch: inout Fetch)
+        async throws(FetchError) -> DownloadMachine.Action
+    {
+        var action = DownloadMachine.Action.receive
+        while action == .receive {
+            try await transfer.flush()
+            do throws(FetchError) {
+                guard let piece = try await stream.next() else {
+                    return transfer.machine.ended(isOrderly: !stream.isTruncated())
+                }
+                action = piece.withBytes { transfer.machine.received($0) }
+            } catch {
+                fetch.failure = error
+                return transfer.machine.ended(isOrderly: false)
+            }
+            // Once the run's time is over, the total timeout applies again. Failing as cancelled leaves the
+            // page queued.
+            guard LoopInstant.now() < fetch.timeoutAt || !limits.isOvertime() else {
+                throw FetchError(
+                    kind: .cancelled, code: "CANCELLED", message: "the run's time is over", isRetryable: false
+                )
+            }
+        }
+        return action
+    }
+
+    // MARK: Helpers
+
+    private func unlimited(_ request: FetchRequest) -> FetchRequest {
+        var unlimited = request
+        unlimited.timeoutMs = request.timeoutMs ?? limits.timeoutMs
+        unlimited.bodyBytesMax = 1 << 60
+        unlimited.mediaBytesMax = nil
+        unlimited.keepsPartialBody = true
+        return unlimited
+    }
+
+    private func open(_ request: FetchRequest, _ fetch: inout Fetch) async throws(FetchError) -> FetchStream {
+        let stream = try await fetch.loop.stream(request)
+        // A stream does not report when its request was sent, so the start of its response has to do.
+        fetch.requested.take()?()
+        return stream
+    }
+
+    private func writer(for response: OwnedAnswer, of url: WebURL) -> FileWriter? {
+        saving?.writer(for: url.foldingSpelling, status: response.status, head: response.body) { name in
+            guard name != "content-type" else { return ContentType.field(in: response.headers) }
+            return response.headers.first { $0.isNamed(name) }?.value
+        }
+    }
+
+    private func transfer(_ response: OwnedAnswer, to request: FetchRequest, writer: FileWriter?)
+        -> BodyTransfer
+    {
+        let machine = DownloadMachine(
+            unlimited(request), status: response.status, headers: response.headers,
+            isSigned: notes.withLock { $0.isSigned })
+        return BodyTransfer(
+            machine, response, to: request, writer: writer, fillsShards: saving?.fillsShards == true, use,
+            limits)
     }
 
     private func collect(
@@ -135,108 +283,12 @@ final class BodySaver: Sendable {
         answer.body.removeLast(max(0, answer.body.count - limit))
     }
 
-    /// Returns the error that has broken the stream, or nil once the file is complete.
-    private func save(
-        _ stream: inout FetchStream, _ transfer: inout Transfer, in answer: inout OwnedAnswer
-    ) async throws(FetchError) -> FetchError? {
-        while answer.savedFile == nil {
-            var isOpen = true
-            while isOpen, transfer.buffer.count < Self.writeBytes {
-                do throws(FetchError) {
-                    isOpen = try await Self.read(&stream, into: &transfer.buffer)
-                    if !isOpen { try Self.checkEnd(of: stream, transfer) }
-                } catch {
-                    return error
-                }
-                try checkSize(transfer.size)
-                // Once the run's time is over, the total timeout applies again. Failing as cancelled leaves
-                // the page queued.
-                guard !isOpen || LoopInstant.now() < transfer.timeoutAt || !isOvertime() else {
-                    throw FetchError(
-                        kind: .cancelled, code: "CANCELLED", message: "the run's time is over",
-                        isRetryable: false)
-                }
-            }
-            try await write(&transfer, isLast: !isOpen, in: &answer)
-        }
-        return nil
-    }
-
-    /// Passes the buffer to the file.
-    private func write(_ transfer: inout Transfer, isLast: Bool, in answer: inout OwnedAnswer)
-        async throws(FetchError)
-    {
-        let buffer = exchange(&transfer.buffer, with: [])
-        transfer.written += buffer.count
-        transfer.tail = buffer.suffix(RangeContinuation.overlapBytesMax)
-        answer.body += buffer.prefix(transfer.keptBytes - answer.body.count)
-        do throws(SinkError) {
-            guard isLast else { return try await transfer.writer.append(buffer) }
-            answer.savedFile = try await transfer.writer.finish(with: buffer, patience: patience)
-        } catch {
-            fail(error)
-            throw FetchError(
-                kind: .cancelled, code: "CANCELLED", message: error.description, isRetryable: false)
-        }
-        answer.isTruncated = transfer.keptBytes > 0 && answer.savedFile?.size != answer.body.count
-    }
-
-    /// Requests the rest of a broken download once. Returns as `save`, and throws `failure` if the download
-    /// must start again.
-    ///
-    /// Swift 6.3 never finishes compiling an asynchronous loop that replaces its stream, if it has debug
-    /// information and TSan.
-    private func saveRest(
-        _ transfer: inout Transfer, after failure: FetchError, on loop: RingLoop, in answer: inout OwnedAnswer
-    ) async throws(FetchError) -> FetchError? {
-        let offset = transfer.size
-        guard failure.isRetryable, !isOvertime(), let (request, pauseMs) = transfer.ranges?.next(at: offset)
-        else { throw failure }
-        try await host.takeTurn(afterMs: pauseMs)
-        let startedAt = LoopInstant.now()
-        var stream: FetchStream
-        do throws(FetchError) {
-            stream = try await loop.stream(request)
-        } catch {
-            guard Task.isCancelled else { return failure }
-            throw .cancellation
-        }
-        stream.liftTotalTimeout()
-        let (status, headers) = (stream.status, stream.headers)
-        await host.report(status: status, headers: headers, startedAt: startedAt)
-        switch transfer.ranges?.received(status: status, headers: headers) {
-        case .continues?:
-            let overlap = transfer.overlap
-            var bytes: [UInt8] = []
-            do throws(FetchError) {
-                while bytes.count < overlap.count, try await Self.read(&stream, into: &bytes) {}
-            } catch {
-                return error
-            }
-            guard bytes.starts(with: overlap) else { throw failure }
-            transfer.buffer += bytes.dropFirst(overlap.count)
-            return try await save(&stream, &transfer, in: &answer)
-        case .refused?: return failure
-        case .complete?:
-            try await write(&transfer, isLast: true, in: &answer)
-            return nil
-        case .startsAgain?, nil: throw failure
-        }
-    }
-
-    private static func checkEnd(of stream: borrowing FetchStream, _ transfer: Transfer) throws(FetchError) {
-        guard stream.isTruncated() || transfer.ranges?.isEnd(transfer.size) == false else { return }
-        throw FetchError(
-            kind: .reset, code: "TRUNCATED", message: "the server did not confirm the end of the file",
-            isRetryable: true)
-    }
-
-    private func checkSize(_ bytes: Int) throws(FetchError) {
-        guard let fileBytesMax, bytes > fileBytesMax else { return }
-        throw FetchError(
-            kind: .tooLarge, code: "TOO_LARGE",
-            message: "the file is larger than \(HumanText.bytes(fileBytesMax)) (--save-max-size, or"
-                + " download_config.max_file_size)", isRetryable: false)
+    private static func head(of stream: borrowing FetchStream) -> OwnedAnswer {
+        var answer = OwnedAnswer(status: stream.status, headers: stream.headers)
+        answer.timing = DownloadTiming(stream.timing)
+        answer.connection = stream.connection
+        answer.remoteAddress = stream.connection?.address
+        return answer
     }
 
     /// Appends the next piece. False at the end of the body.
@@ -247,6 +299,13 @@ final class BodySaver: Sendable {
         piece.withBytes { span in unsafe span.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) } }
         return true
     }
+}
+
+/// The host of a download, which decides when a request for the rest may be sent.
+protocol DownloadHost: Sendable {
+    /// Waits for the host's delay and pauses, and at least for `ms`. Throws if the gate refuses.
+    func takeTurn(afterMs ms: Int) async throws(FetchError)
+    func report(status: Int, headers: [HeaderField], startedAt: LoopInstant) async
 }
 
 /// A lane that can stream bodies to files.

@@ -144,7 +144,7 @@ package struct FileSaving: Sendable {
         -> SavedFile?
     {
         if let file = response.download.savedFile { return file }
-        guard !response.isTruncated else { return nil }
+        guard !response.isTruncated, response.download.spool == nil else { return nil }
         let head = Self.head(of: response)
         guard
             let writer = writer(

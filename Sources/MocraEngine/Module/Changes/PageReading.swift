@@ -143,7 +143,7 @@ struct PageReading: Sendable {
     /// The hash of the body, or of its validators and length if it was not read to its end.
     private static func bodyDigest(of response: borrowing Response) -> UInt64 {
         var validators: [UInt8] = []
-        if response.isBodySkipped || response.isTruncated {
+        if response.isBodySkipped || response.isTruncated || response.download.spool != nil {
             for name in ["etag", "last-modified", "content-length"] {
                 validators += (response.header(name) ?? "").utf8
             }

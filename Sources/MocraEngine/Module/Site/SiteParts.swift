@@ -50,7 +50,8 @@ package enum SiteParts {
     ) -> Workflow {
         @Sendable func filtered(_ found: NodeOutput) -> NodeOutput { filter(found, listed) }
         var first = ErasedNode(page)
-        first.rules = StepRules(readsPDFs: true, logsRefusals: true, describeGaps: describeGaps, hooks: hooks)
+        first.rules = StepRules(
+            readsPDFs: true, hasBodyCap: true, logsRefusals: true, describeGaps: describeGaps, hooks: hooks)
         let others = [ErasedNode(SiteRobots()), ErasedNode(SiteSitemap())].map { inner in
             var node = inner
             node.parse = { response, context in filtered(try await inner.parse(response, context)) }

@@ -7,7 +7,7 @@ import MocraFastPath
 /// `expired` or empty | renewals (1 byte) | time of the redirect (signed ms) | a `FrontierRow` (bytes)
 /// ```
 struct RedirectSource {
-    /// How often the request has been repeated for a new target.
+    /// What repeating the request for a new target has cost so far. Zero until the first repetition.
     var renewals: UInt8 = 0
     var redirectedAt: WallClockInstant
     var row: FrontierRow
@@ -59,9 +59,9 @@ struct RedirectSource {
     func hasLed(to page: PendingRequest) -> Bool { page.redirectChain.count > row.redirectChain.count }
 
     /// The request again, in place of its target.
-    func renewal(of target: PendingRequest) -> PendingRequest {
+    func renewal(of target: PendingRequest, renewals: UInt8) -> PendingRequest {
         var (source, page) = (self, target)
-        source.renewals += 1
+        source.renewals = renewals
         source.expired = target.request.url
         page.request = row.request
         page.redirectChain = row.redirectChain

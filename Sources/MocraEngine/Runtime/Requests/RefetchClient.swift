@@ -20,6 +20,8 @@ final class RefetchClient {
         /// Accepted besides a success.
         let earlierStatus: Int
         let recorder: Subrequest.Recorder
+        /// Gives the request the limits and the spool that the page had.
+        let equip: @Sendable (inout Subrequest, any DownloadHost) -> Void
         /// Runs on the lane before each attempt. A result fails the attempt, and says why.
         let prepare: @Sendable (StageServices) async -> String?
     }
@@ -103,6 +105,8 @@ final class RefetchClient {
         subrequest.obeysRobots = context.politeness.obeysRobots(page)
         subrequest.subject = subject
         subrequest.recorder = job.recorder
+        guard let owner = control.lane(owning: page.request.url) else { return .interrupted }
+        job.equip(&subrequest, DownloadTurns(lane: owner, url: page.request.url, subject: subject))
         do throws(FetchError) {
             let answer = try await subrequests.fetch(subrequest)
             // Behind proxies all hosts would seem to be at one address.

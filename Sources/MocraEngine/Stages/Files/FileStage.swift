@@ -1,33 +1,43 @@
-/// Streams the bodies that a step saves to their files, and converts the documents that it reads.
-final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
+import MocraFastPath
+import Synchronization
+
+/// Gives each page's body its limits and its spool, and converts the documents that its step reads.
+final class FileStage: Feature, FetchStage, SendStage, ResponseStage, VerdictStage {
     private let context: FeatureContext
     private let usage: UsageGate?
+    private let bodies: BodyRules
 
-    init?(_ context: FeatureContext, _ usage: UsageGate?) {
-        guard context.hasStep(where: { $0.saving != nil || $0.readsPDFs }) else { return nil }
-        (self.context, self.usage) = (context, usage)
+    init(_ context: FeatureContext, _ usage: UsageGate?) {
+        self.context = context
+        self.usage = usage
+        bodies = BodyRules(context, usage)
     }
 
     func addStages(to pipeline: Pipeline) {
+        pipeline.send.append(self)
+        guard bodies.maySpool || context.hasStep(where: { $0.saving != nil || $0.readsPDFs }) else { return }
         pipeline.beforeFetch.append(self)
         pipeline.document.append(self)
         pipeline.verdict.append(self)
     }
 
     func prepare(_ attempt: Attempt) -> StageResult {
-        guard let rules = attempt.rules, let saving = rules.saving(for: context.account),
-            rules.savesBeyondScope || attempt.isInScope
-        else { return .next }
-        attempt.saver = BodySaver(
-            saving, keepsBodies: rules.readsSavedBodies || context.plan.recordsResponses,
-            context.limits.fetch,
-            fileBytesMax: context.plan.configuration.download.maxFileSizeBytes,
-            mayStream: SavedFileStage.streamingRule(
-                after: usage?.streamingRule(for: attempt), context.politeness.pageRobots[attempt.module]),
-            patience: context.outputs.patience, host: attempt.host.turns(at: attempt.url),
-            isOvertime: { [context] in context.stopCause == .maxTime },
-            fail: { [context] in context.fail(.sink($0)) })
+        let isInScope = attempt.isInScope
+        let saving =
+            attempt.rules?.savesBeyondScope == true || isInScope
+            ? attempt.rules?.saving(for: context.account) : nil
+        let mayStream = saving.flatMap { _ in
+            SavedFileStage.streamingRule(
+                after: usage?.streamingRule(for: attempt), context.politeness.pageRobots[attempt.module])
+        }
+        attempt.saver = bodies.saver(
+            for: attempt.page, saving: saving, isInScope: isInScope, mayStream: mayStream,
+            host: attempt.host.turns(at: attempt.url))
         return .next
+    }
+
+    func send(_ request: inout FetchRequest, for attempt: Attempt?) {
+        if let attempt { bodies.setLimits(of: &request, for: attempt.page) }
     }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
@@ -51,6 +61,9 @@ final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
         // A second attempt at an item's file would repeat the item.
         if attempt.rules?.reach == .itemFile { attempt.mayRetryLater = false }
+        if attempt.record.error == .tooLarge, attempt.saver?.notes.withLock({ $0.lacksSpace }) == true {
+            attempt.record.isTransient = true
+        }
         return verdict
     }
 

@@ -41,7 +41,7 @@ final class SavedFileStage: Feature {
         }
 
         func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
-            let type: ContentType? = attempt.saver?.saving.choice(for: response)?.type
+            let type: ContentType? = attempt.saver?.saving?.choice(for: response)?.type
             let directive: String =
                 response.robots.directive(against: type, at: response.fetchedAt) ?? "noindex"
             if response.isHTML, attempt.isInScope, attempt.rules?.reach.carriesWork != true {

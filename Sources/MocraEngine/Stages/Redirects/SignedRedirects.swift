@@ -11,13 +11,17 @@ final class SignedRedirects: Feature {
         let renewals = RenewalStage(context)
         pipeline.beforeFetch.append(renewals)
         pipeline.response.append(renewals)
-        pipeline.redirect.append(TemporaryRedirectStage(context))
+        pipeline.decision.append(renewals.decision)
+        let redirects = TemporaryRedirectStage(context)
+        pipeline.redirect.append(redirects)
+        if context.modules.contains(where: \.checksLinks) { pipeline.verdict.append(redirects) }
     }
 }
 
 /// Puts a temporary redirect's target first at its host, and gives one with a query its `RedirectSource`.
-private final class TemporaryRedirectStage: ResponseStage {
+private final class TemporaryRedirectStage: ResponseStage, VerdictStage {
     private let context: FeatureContext
+    private var repeats: PageNotes<Bool> = PageNotes()
 
     init(_ context: FeatureContext) { self.context = context }
 
@@ -45,7 +49,16 @@ private final class TemporaryRedirectStage: ResponseStage {
         attempt.next = next
         // A site crawl has written this redirect's item before.
         let module = context.modules[attempt.module]
-        return known?.renewals ?? 0 > 0 && module.listsPages && !module.isList ? .end(.commit) : .next
+        guard known?.renewals ?? 0 > 0, module.listsPages, !module.isList else { return .next }
+        // A link check's step has to record the new target.
+        guard module.checksLinks else { return .end(.commit) }
+        repeats[attempt.id] = true
+        return .next
+    }
+
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        if attempt.next != nil, repeats[attempt.id].take() != nil { attempt.output = NodeOutput() }
+        return verdict
     }
 
     private static func isRepeatable(_ page: PendingRequest) -> Bool {
@@ -68,58 +81,5 @@ private final class TemporaryRedirectStage: ResponseStage {
         let lane = KeyLayout.lane(ofHost: url.host, count: context.limits.laneCount)
         context.politeness.redirects.add(url, of: lane, from: String(attempt.url.host), at: .now())
         attempt.host.update { $0.redirectedTo = name }
-    }
-}
-
-/// Replaces a target that seems to have expired with its source.
-///
-/// Isolation: the lane that owns it.
-private final class RenewalStage: FetchStage, ResponseStage {
-    private static let renewalsMax: UInt8 = 2
-    /// After this many refusals of fresh targets in a row, a host's refusals are taken at their word.
-    private static let freshRefusalsMax: Int = 2
-    /// A target is fresh if it is fetched within its host's delay and this time.
-    private static let freshMs: Int = 500
-    private static let hostsMax: Int = 4_096
-
-    private let context: FeatureContext
-    private var freshRefusals: [String: Int] = [:]
-
-    init(_ context: FeatureContext) { self.context = context }
-
-    func prepare(_ attempt: Attempt) -> StageResult {
-        guard !attempt.page.redirectChain.isEmpty, let source = RedirectSource(of: attempt.page) else {
-            return .next
-        }
-        context.politeness.redirects.started(attempt.url, isInOrder: source.renewals == 0, at: .now())
-        // The higher level was only for the queue.
-        attempt.page.request.work?.level = source.level
-        return .next
-    }
-
-    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-        let page = attempt.entry.payload
-        guard !page.redirectChain.isEmpty, let source = RedirectSource(of: page), source.hasLed(to: page)
-        else { return .next }
-        let (host, status, module) = (
-            String(attempt.url.host), response.status, context.modules[attempt.module]
-        )
-        if response.isSuccess { freshRefusals[host] = nil }
-        // A link check reports what it has found, and a spider may expect the status.
-        guard [400, 401, 403, 410].contains(status), !module.checksLinks,
-            module.external?.takes(status: status, of: page.request) != true
-        else { return .next }
-        let waitedMs =
-            response.fetchedAt.milliseconds - source.redirectedAt.milliseconds - Int64(response.fetchMs)
-        let delayMs = attempt.host.update { $0.politeness.distanceMs }
-        let isFresh = attempt.entry.starts == 1 && waitedMs <= delayMs + Self.freshMs
-        guard !isFresh, source.renewals < Self.renewalsMax else {
-            if freshRefusals.count >= Self.hostsMax { freshRefusals = [:] }
-            freshRefusals[host, default: 0] += 1
-            return .next
-        }
-        guard freshRefusals[host, default: 0] < Self.freshRefusalsMax else { return .next }
-        attempt.next = source.renewal(of: page)
-        return .end(.commit)
     }
 }

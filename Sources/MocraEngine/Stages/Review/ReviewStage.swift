@@ -17,7 +17,8 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
         let (module, review) = (call.module, context.urlRules.review)
         let hasOwnLimit = modules[module].nodes[call.node].bodyBytesMax != nil
         if response.isTruncated, !hasOwnLimit {
-            let readsAll = modules[module].media != .unread || context.plan.recordsResponses
+            let cutsRecord = context.plan.recordsResponses && response.download.spool == nil
+            let readsAll = modules[module].media != .unread || cutsRecord
             review.reportTruncation(&output, of: response, readsAllTypes: readsAll)
         }
         // The rest is about links.

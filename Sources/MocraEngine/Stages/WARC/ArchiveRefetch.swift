@@ -124,7 +124,11 @@ struct ArchiveRefetch: Sendable {
         }
         let job = RefetchClient.Job(
             page: candidate.payload, depth: candidate.depth, earlierStatus: page.status, recorder: recorder
-        ) {
+        ) { [bodies = BodyRules(context, usage)] subrequest, host in
+            bodies.setLimits(of: &subrequest.request, for: candidate.payload)
+            subrequest.saver = bodies.saver(
+                for: candidate.payload, saving: nil, isInScope: false, mayStream: nil, host: host)
+        } prepare: {
             await loadUsage(of: candidate.payload, $0)
         }
         let outcome = await services.refetch(job)

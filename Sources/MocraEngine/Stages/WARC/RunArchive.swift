@@ -109,7 +109,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
 
     private func archived(_ response: borrowing Response, _ facts: ArchivedFacts) -> ArchivedPage {
         var facts = facts
-        facts.isTruncated = response.isTruncated
+        facts.isTruncated = response.isTruncated && response.download.spool == nil
         if let languages, response.isSuccess { facts.language = response.language(by: languages) }
         var page = response.download.archived(asReceived: keepsCodings)
         page.date = WallClockInstant(milliseconds: response.fetchedAt.milliseconds - Int64(response.fetchMs))
