@@ -50,12 +50,12 @@ enum PageGap: Equatable {
             )
         case .newTab:
             (
-                "render_new_tab", "actions opened a new tab, which was not read",
+                "render_not_followed", "actions opened a new tab, which was not read",
                 "request the tab's URL in a step"
             )
         case .download:
             (
-                "render_download", "actions started a download, so the page stayed as it was",
+                "render_not_followed", "actions started a download, so the page stayed as it was",
                 "request the file in a step: the page has a hidden link to it, unless a POST returned it"
             )
         case .omittedFrame(let host):

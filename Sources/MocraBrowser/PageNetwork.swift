@@ -108,7 +108,7 @@ actor PageNetwork {
 
     func noteBlockedStream() {
         warn(
-            "render_websocket", at: document.url,
+            "render_request_failed", at: document.url,
             "the page tried a WebSocket or an event stream, which is blocked",
             remedy: "if content is missing, request the site's API directly")
     }

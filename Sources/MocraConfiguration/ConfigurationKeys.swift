@@ -358,6 +358,9 @@ extension EngineConfiguration {
             "How long to wait for our own resolver, network or proxy. A command then stops resumably, and a"
                 + " cluster moves the node's work. 0 means no limit."),
         ConfigurationKey(
+            "crawler.allow_empty", .run(job: .any, api: true, version: 9, widens: .never),
+            .boolean(\.crawler.allowsEmpty), "Whether a run may complete without an item or a saved file."),
+        ConfigurationKey(
             "crawler.patience", .run(job: .atMost, api: true, version: 8, widens: .never),
             .optionalNumber(\.crawler.patienceMs, 0...(30 * 86_400_000), .seconds),
             "How long to wait for failing hosts once the others are done. By default, a host gets between a"

@@ -7,7 +7,8 @@ extension EngineConfiguration {
     public func validate() -> [ConfigurationError] {
         Self.keys.filter { !$0.accepts(self) }.map { key in
             ConfigurationError(
-                key: key.name, fault: .notAccepted, found: key.shown(in: self), accepted: key.accepted)
+                key: key.name, fault: .notAccepted, found: key.shown(in: self),
+                accepted: key.accepted(insteadOf: self))
         } + PolicyOverride.faults(policy.overrides)
             + conflicts.map {
                 ConfigurationError(
@@ -33,7 +34,7 @@ extension EngineConfiguration {
         guard declaration.write(value, to: &changed), declaration.accepts(changed) else {
             throw ConfigurationError(
                 key: key, fault: .notAccepted, found: declaration.found(value),
-                accepted: declaration.accepted)
+                accepted: declaration.accepted(insteadOf: changed))
         }
         self = changed
     }
@@ -69,6 +70,15 @@ extension ConfigurationKey.TextRule {
 }
 
 extension ConfigurationKey {
+    /// `accepted`, with the parser's reason if the key has an invalid pattern.
+    fileprivate func accepted(insteadOf configuration: EngineConfiguration) -> String {
+        guard case .texts(let path, _, .patterns) = kind,
+            let fault = configuration[keyPath: path].lazy.compactMap({ URLPatternMistake.fault(of: $0) })
+                .first
+        else { return accepted }
+        return "\(accepted) (\(HumanText.printable(fault, charactersMax: 2_000)))"
+    }
+
     /// Whether the key's value is one that it takes.
     func accepts(_ configuration: EngineConfiguration) -> Bool {
         switch kind {

@@ -247,6 +247,8 @@ public struct CrawlerConfiguration: Sendable, Equatable {
     /// How long a run waits for failing hosts once the others are done. With nil, that depends on the host.
     /// Units: milliseconds.
     public var patienceMs: Int?
+    /// Whether a run may complete without an item or a saved file.
+    public var allowsEmpty: Bool = false
     /// Maximum concurrent runs on a node.
     public var taskConcurrency = 8
     /// A node exits after it has been idle for this long; 0 disables that. Units: milliseconds.

@@ -71,6 +71,9 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
 
     package func run() async throws {
         Self.warnAboutRepeatedOptions(in: CommandLine.arguments)
+        if storage.fresh || storage.resume.map({ CrawlState.exists($0) }) != true {
+            try scope.checkPatterns()
+        }
         let command = try readingJobFile()
         if try await !command.handOverJob() { try await command.crawl() }
     }
@@ -114,6 +117,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         var (plan, state, goesOn) = try openState(list, held: held)
         let suffixes = try state?.chooseSuffixList(isResumed: goesOn)
         plan = plan.datingOutputs()
+        if reporting.strict { plan.isStrict = true }
         if try plan.tracksChanges() { plan.hasHistory = true }
         if plan.starts.isEmpty, plan.module == nil { throw ExitError(ExitError.wrongUse, noSeeds) }
         if !goesOn { plan.chooseLineOutputs(continuing: continued) }
@@ -182,7 +186,9 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         var configuration = try plan.engineConfiguration(over: try plan.settings(), state: state?.path)
         if storage.restartOutputs { configuration.store.restartsOutputs = true }
         try plan.warnAboutSpiderPoliteness(configuration)
-        configuration.frontier.warnAboutUnmatchableIncludes()
+        // Its callbacks or pipelines may store what it finds.
+        if plan.spider != nil, plan.output == nil { configuration.crawler.allowsEmpty = true }
+        configuration.frontier.warnAboutUnmatchablePatterns()
         return configuration
     }
 
@@ -249,6 +255,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         let path = state.path
         // A continuous crawl has no end, so the same command continues it.
         if try storage.resume != nil || plan.isContinuous() && earlier.isContinuous() {
+            try scope.checkPatterns(except: earlier)
             try plan.checkResuming(earlier)
             try plan.checkResumingList(earlier)
             plan = plan.merged(over: earlier)
@@ -378,7 +385,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             (plan.outputs.contains("-") ? Terminal.printError : { print($0) })(links.text())
         }
         let code = summary.exitCode(
-            links?.exitCode(after: summary) ?? summary.exitCode, isStrict: reporting.strict)
+            links?.exitCode(after: summary) ?? summary.exitCode, isStrict: plan.isStrict == true)
         if code != ExitError.done { throw ExitError(code) }
     }
 

@@ -60,6 +60,14 @@ extension CrawlCommand {
         var exclude: [String] = []
         @Option(
             help: ArgumentHelp(
+                "As --include, with wildcards: * within a path segment and ** across them, as in /docs/**."
+                    + " Repeatable.", valueName: "glob"))
+        var includeGlob: [String] = []
+        @Option(
+            help: ArgumentHelp("As --exclude, with wildcards, as in *.pdf. Repeatable.", valueName: "glob"))
+        var excludeGlob: [String] = []
+        @Option(
+            help: ArgumentHelp(
                 "As --include, with one expression on each line of this file. Changes to the file apply"
                     + " during the crawl. Repeatable.", valueName: "file"))
         var includeFrom: [String] = []
@@ -175,6 +183,8 @@ extension CrawlCommand {
         var outputArray = false
         @Flag(help: "With --changes, keep one current row per URL or key in Postgres, MySQL or SQLite.")
         var upsert = false
+        @Flag(help: "Exit with 0 even if the crawl finds no item or file, as a feed or a watcher may.")
+        var allowEmpty: Bool = false
     }
 
     struct StorageOptions: ParsableArguments {
@@ -263,11 +273,7 @@ extension CrawlCommand {
         var quiet = false
         @Flag(help: "Print the summary as one JSON object on standard output. Requires -o FILE.")
         var json = false
-        @Flag(
-            help: """
-                Exit with 3 in place of 0 if a warning says that pages, files or rows may be missing. A \
-                resume needs the flag again.
-                """)
+        @Flag(help: "Exit with 3 after a possible loss of pages, files or rows, and not only a certain one.")
         var strict: Bool = false
     }
 }

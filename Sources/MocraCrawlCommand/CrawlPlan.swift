@@ -103,6 +103,8 @@ package struct CrawlPlan: Codable, Equatable {
     var resolve: String?
     /// The options that only set a key and have no field above, by name.
     var keyOptions: [String: String]?
+    /// `--strict`, which concerns the command and is no part of a job.
+    var isStrict: Bool?
     /// Nil if no file has a say in it.
     var reach: CrawlReach?
 

@@ -236,11 +236,14 @@ extension CrawlCommand {
 
 extension FrontierConfiguration {
     /// The summary repeats the warning, but a long crawl would have run in vain by then.
-    func warnAboutUnmatchableIncludes() {
+    func warnAboutUnmatchablePatterns() {
         // The engine reports a file that cannot be read.
-        let texts: [String] = include + includeLists.flatMap { (try? PatternList(path: $0).texts) ?? [] }
-        guard let warning = CrawlWarning.unmatchable(includes: texts.compactMap { try? TextPattern($0) })
-        else { return }
+        let texts: [String] =
+            include + exclude
+            + (includeLists + excludeLists).flatMap { (try? PatternList(path: $0).texts) ?? [] }
+        guard let warning = CrawlWarning.unmatchable(texts.compactMap { try? TextPattern($0) }) else {
+            return
+        }
         Terminal.printError("mocra: warning: \(warning)")
     }
 }

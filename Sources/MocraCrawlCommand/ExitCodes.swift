@@ -19,10 +19,10 @@ extension RunSummary {
         }
     }
 
-    /// The exit code that `--strict` makes of `code`.
+    /// Turns a `code` of 0 into 3 after a certain loss, and with `--strict` after a possible one.
     package func exitCode(_ code: Int32, isStrict: Bool) -> Int32 {
-        isStrict && code == ExitError.done && warnings.contains(where: \.mayMeanLoss)
-            ? ExitError.deadLetters : code
+        let hasLoss: Bool = warnings.contains { isStrict ? $0.mayMeanLoss : $0.lossClass == .certainLoss }
+        return code == ExitError.done && hasLoss ? ExitError.deadLetters : code
     }
 }
 

@@ -81,7 +81,7 @@ final class ProgressReport: Sendable {
     private static func showUrgent(_ warnings: [CrawlWarning], _ shown: inout Set<String>, _ form: Form) {
         let codes = [
             CrawlWarning.revisitsBehindCode, CrawlWarning.removalsWithheldCode,
-            CrawlWarning.changesWithheldCode, CrawlWarning.outputRestartedCode,
+            CrawlWarning.changesWithheldCode, CrawlWarning.outputMovedCode,
         ]
         for warning in warnings
         where codes.contains(warning.code) && shown.insert("\(warning.code) \(warning.subject)").inserted {

@@ -87,6 +87,7 @@ struct RunWiring: Sendable {
             LinkCheckStage(context),
             RunArchive(context, usage, options.partOutput),
             try RunRendering(context, usage),
+            StandInStage(context),
             Traps(context),
             PageValueStage(context),
             UsageOutput(usage),
@@ -99,6 +100,9 @@ struct RunWiring: Sendable {
             LocalOutput(context, options.partOutput),
             SignedRedirects(context),
             RuleStage(context),
+            PatternStage(context),
+            LossStage(context),
+            CommonEndStage(context),
             // These three read the final verdict and all gaps, so a new feature goes above them.
             GapReportStage(context),
             try await Recrawl.open(context, options),

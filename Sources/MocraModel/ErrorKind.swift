@@ -24,6 +24,8 @@ public enum ErrorKind: String, Sendable, Hashable, CaseIterable {
     case http5xx = "http_5xx"
     case http4xx = "http_4xx"
     case redirectLoop = "redirect_loop"
+    /// A bot check, a consent wall or a login page came in place of the page.
+    case standIn = "stand_in"
     case proxy
     case blocked
     case robots

@@ -143,7 +143,10 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
             Terminal.printError(
                 "pages from another crawl go to the module's first step: choose another with --node")
         }
-        guard summary.items == 0 || hasLosses || summary.cutOff > 0 else { return }
+        guard summary.items == 0 || hasLosses || summary.cutOff > 0 else {
+            guard summary.warnings.contains(where: { $0.lossClass == .certainLoss }) else { return }
+            throw ExitError(ExitError.deadLetters)
+        }
         // A script retries a download that was cut off, but gains nothing from repeating a whole one.
         throw ExitError(stream && summary.cutOff == 0 ? ExitError.deadLetters : ExitError.failed)
     }

@@ -40,8 +40,8 @@ struct PaginationTests {
             page = 'p', max = 9 | 6,5
             page = 'p', max = 9 | 1,2
             page = 'p', max = 9 | 3
-            json = '$.next', parameter = 'p', max = 9 | 5,6 | pagination_stalled
-            json = '$.next', parameter = 'p' |   | pagination_stalled
+            json = '$.next', parameter = 'p', max = 9 | 5,6 | pagination_failed
+            json = '$.next', parameter = 'p' |   | pagination_failed
             """))
     func stopsWhenNothingIsNew(row: [String]) async throws {
         let run = try await ModuleRun(Self.rows + "paginate = { \(row[0]) }") { request in
@@ -62,7 +62,7 @@ struct PaginationTests {
 
     @Test(
         "pagination detects a repeated page even if text outside its fields changes",
-        arguments: [(3, 3, "pagination_repeated"), (1, 4, "pagination_stalled")])
+        arguments: [(3, 3, "pagination_repeated"), (1, 4, "pagination_failed")])
     func changingTextInRowsDoesNotHideARepeat(rows: Int, items: Int, warning: String) async throws {
         let step = "each = 'css:p'\nfields = { id = 'css:b' }\npaginate = { page = 'p' }"
         let run = try await ModuleRun(step) { request in

@@ -31,7 +31,7 @@ private let lines = [
         kinds: [.http429, .http503], blame: .target, retries: 5, firstMs: 5_000, lastMs: 600_000,
         ending: .deadLetter, heedsRetryAfter: true),
     Line(kinds: [.http5xx], blame: .target, retries: 3, firstMs: 5_000, lastMs: 600_000, ending: .item),
-    Line(kinds: [.http4xx, .redirectLoop], blame: .target, retries: 0, ending: .item),
+    Line(kinds: [.http4xx, .redirectLoop, .standIn], blame: .target, retries: 0, ending: .item),
     Line(kinds: [.proxy], blame: .path, retries: 3, ending: .deadLetter),
     Line(
         kinds: [.blocked, .robots, .scope, .budget, .trap, .duplicate], blame: nil, retries: 0,

@@ -71,7 +71,7 @@ class SharingWatch:
         for path, value, text in () if has_items else received:
             if self._has_changed(value, text):
                 yield CrawlWarning(
-                    "spider_shared_context",
+                    "spider_late_change",
                     "a callback changes a value that several requests were given, but each has its own copy",
                     "request the parts one after another, and pass the value from each to the next",
                     _label(path),

@@ -149,7 +149,7 @@ def test_changes_that_a_copy_of_the_context_misses_are_reported():
         (reply,) = ask(channel)
         second = reply["requests"][1]
         assert warnings(reply) == warnings(ask(channel, **second)[0]) == []
-        assert warnings(ask(channel, b"part", **second)[0]) == [("spider_shared_context", "meta['item']")]
+        assert warnings(ask(channel, b"part", **second)[0]) == [("spider_late_change", "meta['item']")]
         assert warnings(ask(channel, callback="late")[0]) == [("spider_late_change", "cb_kwargs['item']")]
 
 

@@ -64,6 +64,7 @@ extension CrawlPlan {
         listColumns = earlier.listColumns
         continuesArchives = earlier.continuesArchives
         hasRowIDs = earlier.hasRowIDs
+        isStrict = earlier.isStrict
         spider = own.spider(over: earlier)
         cache = cache ?? earlier.cache
         if let time = earlier.changes?.time { changes?.time = time }

@@ -198,7 +198,7 @@ extension CrawlCommand {
             JobSubmission(
                 api: api, keyFile: jobOptions.keyFile, account: jobOptions.account, name: jobOptions.name,
                 isDetached: jobOptions.detach, run: jobOptions.attach, isQuiet: reporting.quiet,
-                isStrict: reporting.strict, move: move,
+                isStrict: reporting.strict || move?.job.plan.isStrict == true, move: move,
                 job: move?.job ?? job,
                 command: self))
         return true

@@ -42,6 +42,9 @@ extension JobOption {
         JobOption("allow-host", .texts(\.plan.allowHost), .adds, notWith: ["spider"]),
         JobOption("include", .texts(\.plan.include.words), key: "frontier.include", notWith: ["list"]),
         JobOption("exclude", .texts(\.plan.exclude.words), key: "frontier.exclude", notWith: ["list"]),
+        // A job has these two as the regular expressions of the two above.
+        JobOption("include-glob", .replaces) { !$0.scope.includeGlob.isEmpty },
+        JobOption("exclude-glob", .replaces) { !$0.scope.excludeGlob.isEmpty },
         JobOption(
             "include-from", .texts(\.plan.includeLists.orEmpty), addsTo: "frontier.include_lists",
             notWith: ["list"]),
@@ -85,6 +88,7 @@ extension JobOption {
         JobOption(
             "output-array", .flag(\.plan.outputArray.isOn),
             notOnNode: "parts in S3 are JSON Lines, and a node's sinks have their own settings"),
+        JobOption("allow-empty", sets: "crawler.allow_empty") { $0.items.allowEmpty },
         JobOption("upsert", .flag(\.plan.upsert.isOn), notOnNode: history),
     ]
 
@@ -189,7 +193,7 @@ extension JobOption {
     private static let process: [JobOption] = [
         JobOption("quiet") { $0.reporting.quiet },
         JobOption("json") { $0.reporting.json },
-        JobOption("strict") { $0.reporting.strict },
+        JobOption("strict", .replaces) { $0.reporting.strict },
         JobOption("metrics", notOnNode: "the node serves /metrics") { $0.metricsOptions.metrics != nil },
         JobOption("job") { $0.jobOptions.job != nil },
         JobOption("print-job") { $0.jobOptions.printJob },

@@ -14,8 +14,8 @@ extension CrawlCommand {
         plan.namedOutputs = items.output
         plan.outputArray.isOn = items.outputArray
         plan.followRel.orEmpty = seeds.followRel
-        plan.include.words = scope.include
-        plan.exclude.words = scope.exclude
+        plan.include.words = try scope.includePatterns()
+        plan.exclude.words = try scope.excludePatterns()
         plan.blockLists.orEmpty = scope.blockList
         plan.includeLists.orEmpty = scope.includeFrom
         plan.excludeLists.orEmpty = scope.excludeFrom

@@ -86,6 +86,7 @@ struct DeclaredFiles: Sendable {
             let folder = AccountFolder(of: context.account, in: saving)
             if let file = try await folder.saving.file(of: response) {
                 var output = try output(after: response.request, .success(folder.listed(file)))
+                output.fileHash = file.hash
                 if let link = response.redirectChain.first, response.isHTML {
                     output.warn(Self.pageWarning(link))
                 }

@@ -259,9 +259,9 @@ struct DeclaredNode: Sendable {
                 for name in error.names { missing[name, default: 0] += 1 }
             }
         }
-        // Reports the matches of optional fields only. Missing required fields are reported below.
-        let optional = zip(fields, matched).filter { !parts.isEmpty && !$0.0.isRequired }
-        context.saw(optional.map { ("field \($0.name)", $1) }, on: page.url)
+        // Missing required fields are reported below.
+        let tried = zip(fields, matched).filter { !parts.isEmpty && ($0.1 || !$0.0.isRequired) }
+        context.saw(tried.map { ("field \($0.name)", $1) }, on: page.url)
         let required = fields.filter(\.isRequired).map(\.name)
         if let watch = context.fieldWatch, !required.isEmpty {
             // A page on which `each` finds nothing counts as an item that lacks everything.
@@ -410,12 +410,15 @@ extension DeclaredNode {
     }
 
     private func erased(_ nodes: DeclaredNodes, readsContent: Bool) -> ErasedNode {
+        let expectsItems: Bool = nodes.values.contains { $0.emits && !$0.fields.isEmpty }
         // With an inferred type, the closure would run on the global executor. Pages would then queue there
         // ahead of the node's API and lease renewals.
         let parse: @Sendable (borrowing Response, ParseContext) async throws -> NodeOutput = {
             page, context in
             if readsContent { await page.convertDocument() }
-            return try self.parse(page, nodes, context)
+            var output = try self.parse(page, nodes, context)
+            output.expectsItems = expectsItems
+            return output
         }
         let type = ObjectIdentifier(DeclaredNode.self)
         if starts != nil {

@@ -6,7 +6,7 @@ import Glibc
 struct StubPage: Sendable, Equatable {
     /// The most visible bytes, without white space, of a short notice and of a blank page that says
     /// "Loading".
-    private static let noticeBytesMax = 200
+    static let noticeBytesMax = 200
     private static let blankBytesMax = 16
 
     private(set) var hasScript = false
@@ -19,7 +19,7 @@ struct StubPage: Sendable, Equatable {
     var isBlank: Bool { textBytes <= Self.blankBytesMax && !hasContentElement }
 
     /// Nil for a page with content. Complexity: O(n).
-    init?(_ body: Span<UInt8>) {
+    init?(_ body: Span<UInt8>, textBytesMax: Int = noticeBytesMax) {
         var index = 0
         while index < body.count {
             if body[index] == UInt8(ascii: "<") {
@@ -29,7 +29,7 @@ struct StubPage: Sendable, Equatable {
             let start = index
             while index < body.count, body[index] != UInt8(ascii: "<") {
                 if !ASCII.isWhitespace(body[index]) { textBytes += 1 }
-                guard textBytes <= Self.noticeBytesMax else { return nil }
+                guard textBytes <= textBytesMax else { return nil }
                 index += 1
             }
             read(body.extracting(start..<index))

@@ -36,6 +36,11 @@ public struct NodeOutput: Sendable {
     var needsReview = true
     /// Whether a seed has a type in which its step looks for no links, and was not saved either.
     var isUnreadType: Bool = false
+    /// Whether the step's module declares items, so that a run without any has missed its purpose.
+    var expectsItems: Bool = false
+    /// The `sha256` of the file that the step has saved, and the `content_hash` of its item.
+    var fileHash: ContentHash?
+    var contentHash: ContentHash?
     /// The step whose sinks take the items, if that is not the step that read this response.
     var itemStep: NodeKey?
     /// Set once the step of a module that tracks changes has parsed the page.

@@ -10,8 +10,6 @@ struct PageReview: Sendable {
 
     /// A media body up to this size is cheaper to receive than a new connection. Units: bytes.
     private static let unreadBytesMax = 1 << 20
-    /// A larger page is checked for missing content only if it is a seed. Units: bytes.
-    private static let stubBytesMax = 256 << 10
 
     private let stripsSessionIDs: Bool
     private let bodyBytesMax: Int
@@ -75,13 +73,9 @@ struct PageReview: Sendable {
         let leadsOn =
             output.links.map { $0.leavesBase && $0.base == url } == true
             || output.leads { $0.host == url.host && $0.requestTarget != url.requestTarget }
-        let isSeed = response.parent == nil
-        let size = response.bodyBytes
-        guard isSeed || !leadsOn && size <= stubBytesMax else { return nil }
-        let stub = response.withBody { body in
-            unsafe body.withUnsafeBytes { bytes in unsafe StubPage(bytes.bindMemory(to: UInt8.self).span) }
-        }
-        guard let stub else { return nil }
+        guard response.parent == nil || !leadsOn,
+            let stub = StubPage(response, textBytesMax: StubPage.noticeBytesMax)
+        else { return nil }
         if stub.hasScript, stub.mentionsJavaScript || stub.isBlank && !leadsOn {
             return response.isHTML ? .javaScript : nil
         }

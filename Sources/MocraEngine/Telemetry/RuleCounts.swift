@@ -22,6 +22,16 @@ package struct RuleCount: Sendable, Equatable, Codable {
         /// Links to files of a wanted type, which is the rule, that a URL pattern has refused.
         static let notIncludedFile: Kind = Kind(rawValue: "file_include")
         static let excludedFile: Kind = Kind(rawValue: "file_exclude")
+        /// Whether a pattern that comes from no file, or any line of the file that is the rule, has matched.
+        /// A file's example is a line that looks mistaken.
+        static let givenInclude: Kind = Kind(rawValue: "given_include")
+        static let givenExclude: Kind = Kind(rawValue: "given_exclude")
+        static let includeList: Kind = Kind(rawValue: "include_list")
+        static let excludeList: Kind = Kind(rawValue: "exclude_list")
+        /// An include pattern or file that matches a fetched page, whether or not an earlier one does too.
+        static let usedInclude: Kind = Kind(rawValue: "used_include")
+        /// One of the first few registrable domains of the seeds.
+        static let seedSite: Kind = Kind(rawValue: "seed_site")
 
         /// The kinds that a summary lists, in order.
         static let listed: [Kind] = [.include, .exclude, .dropParameter, .saveType, .saveMatch, .limit]
@@ -63,6 +73,16 @@ enum RuleEvidence: String {
     case mergedLinks = "merged_links"
     /// Links that would have acted with the user's credentials.
     case actionLinks = "action_links"
+    /// Whether a link that the include patterns admit was read, and not only saved.
+    case readLink = "read_link"
+    /// Pages that a site's failure has cost: those that `--retry-failed` fetches again, and the others.
+    case retryablePages = "retryable_pages"
+    case lostPages = "lost_pages"
+    /// Whether a first pass has read pages for an item output, has tried selectors, and has seen one match.
+    case readPages = "read_pages"
+    case triedSelectors = "tried_selectors"
+    case matchedSelectors = "matched_selectors"
+    case mayBeEmpty = "may_be_empty"
 }
 
 extension RuleCount {
@@ -82,7 +102,7 @@ package struct RuleCounts: Sendable, Equatable {
     /// Pattern files may change, so the configuration alone is no bound.
     private static let rulesMax: Int = 25_000
     /// The rules of one kind that a node's record of a run has.
-    private static let briefRulesMax: Int = 50
+    static let briefRulesMax: Int = 50
     private static let exampleBytesMax: Int = 600
     static let overflow: String = "(others)"
 
@@ -132,6 +152,10 @@ package struct RuleCounts: Sendable, Equatable {
         }
         counts[key] = total
         return total
+    }
+
+    mutating func remove(_ evidence: RuleEvidence) -> RuleCount? {
+        counts.removeValue(forKey: Key(kind: .evidence, rule: evidence.rawValue))
     }
 
     mutating func add(contentsOf others: some Sequence<RuleCount>) {

@@ -31,4 +31,6 @@ final class RunMarks: Sendable {
     }
 
     func contains(_ name: String) -> Bool { names.withLock { $0.contains(name) } }
+
+    func contains(prefix: String) -> Bool { names.withLock { $0.contains { $0.hasPrefix(prefix) } } }
 }

@@ -2,16 +2,23 @@
 ///
 /// It reads only the summary, so the same check serves a command, a node and the sum of a run's shards.
 package struct RunVerdict {
+    /// Seeds on this many sites are a list, in which some sites are always bad.
+    static let listSitesMin: Int = 5
+    private static let lostPagesMin: Int = 3
+
     private let summary: RunSummary
     private let rules: RuleCounts
+    private let patterns: PatternVerdict
 
     package init(_ summary: RunSummary) {
         self.summary = summary
         rules = summary.progress.counters.rules
+        patterns = PatternVerdict(rules)
     }
 
     package var warnings: [CrawlWarning] {
-        guard rules[.uncounted].matched == 0 else { return [] }
+        let losses: [CrawlWarning] = summary.outcome == .completed ? [lostPages].compactMap(\.self) : []
+        guard rules[.uncounted].matched == 0 else { return losses }
         switch summary.outcome {
         case .completed: break
         case .limited(.maxPages), .limited(.maxTime), .limited(.maxBytes):
@@ -20,20 +27,60 @@ package struct RunVerdict {
         case .limited, .stopped, .suspended, .cancelled: return []
         }
         let isHeldBack = summary.skips[.budget] ?? 0 > 0 || summary.ledger.queued > 0
-        let links: CrawlWarning? = unmatchedIncludes ?? refusedSeedLinks ?? unreadSeeds
-        return [links, actionLinks, mergedLinks, isHeldBack ? unreadSitemaps : nil].compactMap(\.self)
-            + missingFiles
+        let links: CrawlWarning? = unmatchedIncludes ?? refusedSeedLinks ?? unreadSeeds ?? refusedPages
+        let others: [CrawlWarning?] = [missingItems, links, actionLinks, mergedLinks, isHeldBack ? unreadSitemaps : nil]
+        // A single cause gets a single warning.
+        let includes: [CrawlWarning] =
+            rules[.include, ""].refused == 0 || unmatchedIncludes != nil ? [] : patterns.includeWarnings
+        return losses + others.compactMap(\.self) + missingFiles + includes + patterns.excludeWarnings
     }
 
     package var notices: [RunNotice] {
         let seeds: RuleCount = rules[.excludedSeeds]
-        guard seeds.matched > 0 else { return [] }
+        guard seeds.matched > 0 else {
+            let isJudged: Bool = summary.outcome == .completed && rules[.uncounted].matched == 0
+            return isJudged ? [patterns.notice].compactMap(\.self) : []
+        }
         return [
             RunNotice(
                 url: seeds.example, kind: "seed",
                 message: "--exclude does not apply to seeds, and matches \(HumanText.count(seeds.matched)) of"
                     + " them: remove those from the seeds to skip them")
         ]
+    }
+
+    private var mayBeEmpty: Bool { rules[.mayBeEmpty].matched > 0 }
+
+    // MARK: Pages and items
+
+    private var lostPages: CrawlWarning? {
+        var lost: RuleCount = rules[.retryablePages]
+        lost.add(rules[.lostPages])
+        let total: Int = summary.ledger.done + summary.ledger.dead
+        guard lost.matched >= Self.lostPagesMin, lost.matched * 10 >= total,
+            rules.all(.seedSite).count < Self.listSitesMin
+        else { return nil }
+        return CrawlWarning(
+            "pages_lost", count: lost.matched, example: lost.example,
+            cause: "of \(HumanText.count(total, "URL")), these were lost to server errors, stand-ins or an"
+                + " ended session",
+            remedy: rules[.lostPages].matched == 0 ? nil : "remove the cause, and crawl again")
+    }
+
+    private var missingItems: CrawlWarning? {
+        let pages: RuleCount = rules[.readPages]
+        guard pages.matched > 0, !mayBeEmpty else { return nil }
+        if summary.items == 0, summary.progress.changes ?? ChangeCounts() == ChangeCounts() {
+            let isUnindexed: Bool = summary.skips[.noindex] ?? 0 > 0
+            return CrawlWarning(
+                "no_items", example: pages.example,
+                cause: "pages were read, but gave no item" + (isUnindexed ? " because of noindex" : ""),
+                remedy: isUnindexed ? "if the site is yours, use --keep-noindex" : nil)
+        }
+        guard rules[.triedSelectors].matched > 0, rules[.matchedSelectors].matched == 0 else { return nil }
+        return CrawlWarning(
+            "no_items", example: rules[.triedSelectors].example,
+            cause: "no selector matched on any page, so the rows lack all their fields")
     }
 
     // MARK: Links
@@ -43,7 +90,23 @@ package struct RunVerdict {
         guard refusals.refused > 0, rules[.includedPage].matched == 0,
             rules.all(.include).allSatisfy({ $0.matched == 0 })
         else { return nil }
-        return CrawlWarning("include_unmatched", count: refusals.refused, example: refusals.example)
+        let names: String = patterns.includeNames.isEmpty ? "an include pattern" : patterns.includeNames
+        return CrawlWarning(
+            mayBeEmpty ? "links_refused" : "include_unmatched", count: refusals.refused,
+            example: refusals.example, cause: "no link matched \(names), so none was followed",
+            remedy: patterns.includeAdvice)
+    }
+
+    /// The include patterns were meant to choose files, and have kept the crawl from the pages with more.
+    private var refusedPages: CrawlWarning? {
+        let refusals: RuleCount = rules[.include, ""]
+        guard refusals.refused > 0, rules[.includedPage].matched > 0, rules[.readLink].matched == 0,
+            rules.all(.saveType).contains(where: { $0.matched > 0 }), rules[.listedSitemaps].matched == 0
+        else { return nil }
+        return CrawlWarning(
+            "links_refused", count: refusals.refused, example: refusals.example,
+            cause: "--include admitted only files, so no page but the seeds was searched for more",
+            remedy: "choose the files with --save-match instead, or add --depth 1 for those of the seeds")
     }
 
     private var refusedSeedLinks: CrawlWarning? {
@@ -93,13 +156,15 @@ package struct RunVerdict {
         // A recrawl does not save unchanged files again.
         guard summary.progress.changes?.notModified ?? 0 == 0 else { return [] }
         let types: [RuleCount] = rules.all(.saveType).filter { !$0.rule.isEmpty }
+        let isEmpty: Bool = !types.isEmpty && types.allSatisfy { $0.matched == 0 }
         // Files that --save-match has refused did get past the URL patterns.
         if rules[.saveMatch, ""].refused == 0,
-            let refused = refusedFiles(of: types.filter { $0.matched == 0 }.map(\.rule))
+            var refused = refusedFiles(of: types.filter { $0.matched == 0 }.map(\.rule))
         {
+            if isEmpty, !mayBeEmpty { refused.code = "no_files_saved" }
             return [refused]
         }
-        guard !types.isEmpty, types.allSatisfy({ $0.matched == 0 }), summary.statusClasses[2] > 0 else {
+        guard isEmpty, !mayBeEmpty, summary.statusClasses[2] > 0 else {
             return []
         }
         // Withheld files have a warning of their own.
@@ -117,7 +182,11 @@ package struct RunVerdict {
         guard let worst = all.max(by: { $0.refused < $1.refused }) else { return nil }
         let flag: String = worst.kind == .excludedFile ? "--exclude" : "--include"
         return CrawlWarning(
-            "files_refused", count: all.reduce(0) { $0 + $1.refused }, example: worst.example,
-            cause: "no file of type \(worst.rule) was saved, because \(flag) refused the links to them")
+            "links_refused", subject: worst.rule, count: all.reduce(0) { $0 + $1.refused },
+            example: worst.example,
+            cause: "no file of type \(worst.rule) was saved, because \(flag) refused the links to them",
+            remedy:
+                "crawl again with a further --include that matches the example, or an --exclude that does not"
+        )
     }
 }

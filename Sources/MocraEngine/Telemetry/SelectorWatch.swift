@@ -23,8 +23,18 @@ final class SelectorWatch: Sendable {
 
     private let states: Mutex<[Key: State]> = Mutex([:])
     private let marks: RunMarks
+    private let isAnyTried: Atomic<Bool> = Atomic(false)
+    private let isAnyMatched: Atomic<Bool>
 
-    init(_ marks: RunMarks) { self.marks = marks }
+    init(_ marks: RunMarks) {
+        self.marks = marks
+        isAnyMatched = Atomic(marks.contains(prefix: "matched/"))
+    }
+
+    /// Whether any selector has matched, also before a resume. Nil if none has been tried.
+    var hasMatch: Bool? {
+        isAnyMatched.load(ordering: .relaxed) ? true : isAnyTried.load(ordering: .relaxed) ? false : nil
+    }
 
     /// Records what the selectors of a step found on one page, by their names in the warning.
     func saw(_ results: [(selector: String, isMatched: Bool)], on url: WebURL, module: String, step: String) {
@@ -45,6 +55,8 @@ final class SelectorWatch: Sendable {
                 }
             }
         }
+        if !firstMatches.isEmpty { isAnyMatched.store(true, ordering: .relaxed) }
+        isAnyTried.store(true, ordering: .relaxed)
         for key in firstMatches { marks.insert(key.mark) }
     }
 

@@ -143,8 +143,9 @@ extension PageContent {
         }
         if textlessPageCount > 0 {
             return CrawlWarning(
-                "pdf_pages_without_text", example: url.href,
-                cause: "a PDF has no text on \(textlessPageCount) of its \(pageCount) pages")
+                "document_unread", subject: "pdf_pages_without_text", example: url.href,
+                cause: "a PDF has no text on \(textlessPageCount) of its \(pageCount) pages",
+                remedy: "if they are scanned and not blank, download it and run OCR on it")
         }
         guard body.isEmpty || lettersLeftOut > 0 else { return nil }
         return CrawlWarning(
@@ -161,6 +162,9 @@ extension ContentError {
         remedy: "only PDF, DOCX, ODT and EPUB are converted; save other documents with --save")
 
     package func warning(for url: WebURL) -> CrawlWarning {
-        CrawlWarning(code, example: url.href, cause: cause, remedy: remedy)
+        let group: String =
+            code.hasSuffix("_missing") || code.hasSuffix("_failed")
+            ? "tool_missing" : code.hasSuffix("_limit") ? "document_limit" : "document_unread"
+        return CrawlWarning(group, subject: code, example: url.href, cause: cause, remedy: remedy)
     }
 }

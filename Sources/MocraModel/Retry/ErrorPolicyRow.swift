@@ -38,7 +38,7 @@ package struct ErrorPolicyRow: Sendable, Equatable {
             Self(blame: .target, retries: .times(3), backoff: slow, ending: .item)
         case .tls:
             Self(blame: .target, retries: .times(1), backoff: constant(30_000), ending: .item)
-        case .protocol, .decode, .tooLarge, .bomb, .http4xx, .redirectLoop:
+        case .protocol, .decode, .tooLarge, .bomb, .http4xx, .redirectLoop, .standIn:
             Self(blame: .target, retries: .times(0), backoff: .none, ending: .item)
         case .http429, .http503:
             Self(

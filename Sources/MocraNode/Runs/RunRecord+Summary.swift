@@ -10,7 +10,8 @@ extension RunRecord {
     mutating func addVerdict() {
         guard figures.backlog == nil, let verdict = summary.map(RunVerdict.init) else { return }
         // An earlier coordinator may have added them.
-        let new = verdict.warnings.filter { new in figures.warnings?.contains { $0.code == new.code } != true
+        let new = verdict.warnings.filter { new in
+            figures.warnings?.contains { $0.code == new.code && $0.subject == new.subject } != true
         }
         if !new.isEmpty { figures.warnings = (figures.warnings ?? []) + new }
         figures.add(verdict.notices.map(RunFigures.line))

@@ -127,7 +127,10 @@ private struct ScrapeStep: Node, SitemapReadingNode {
             emit(response, to: &output)
         } else {
             output.warn(
-                CrawlWarning("unsupported_type", example: response.url.href))
+                CrawlWarning(
+                    "document_unread", subject: "unsupported_type", example: response.url.href,
+                    cause: "linked files that are neither text nor PDF have no document",
+                    remedy: "download them with mocra crawl --save"))
         }
         if module.isCrawling { followLinks(of: response, &output) }
         return output
@@ -177,7 +180,11 @@ private struct ScrapeStep: Node, SitemapReadingNode {
     }
 
     private static func allLinksRefused(example: WebURL) -> CrawlWarning {
-        CrawlWarning("seed_links_refused", example: example.href)
+        CrawlWarning(
+            "links_refused", example: example.href,
+            cause: "no link of the first page was followed, because none is below its path and allowed by"
+                + " the patterns",
+            remedy: "start higher up, set crawlEntireDomain, or change includePaths and excludePaths")
     }
 
     private func emit(_ response: borrowing Response, to output: inout NodeOutput) {

@@ -31,6 +31,8 @@ struct ShardedRun {
     private var missingOutput: MissingOutput
     private var rounds: Int = 0
     private var totalledAt: LoopInstant?
+    /// When the shards were first idle with their page budget used up.
+    private var pagesUsedAt: LoopInstant?
     private var end: PartEnd?
     /// How many additions to the job the home shard, which queues their seeds, has taken.
     private var takenAmendments: Int = 0
@@ -225,7 +227,14 @@ struct ShardedRun {
     private mutating func usedBudget(_ round: [RunPart.Spending?]) -> PartEnd? {
         pages?.observe(round.map { $0?.pages })
         if pages?.isUsed == true, !round.contains(where: { $0?.isActive == true }) {
-            return PartEnd(state: .limited, reason: RunOutcome.Limit.maxPages.rawValue)
+            // The run completes if nothing is left. Totals lag, and a queued page may be due much later.
+            let since: LoopInstant = pagesUsedAt ?? .now()
+            pagesUsedAt = since
+            let hasQueue: Bool =
+                record.figures.ledger.queued > 0 && since.milliseconds(to: totalledAt ?? since) > 2_500
+            if hasQueue || round.contains(where: { $0?.pages?.isBlocked == true }) {
+                return PartEnd(state: .limited, reason: RunOutcome.Limit.maxPages.rawValue)
+            }
         }
         if let maxTimeMs, record.usedMs ?? 0 >= maxTimeMs {
             return PartEnd(state: .limited, reason: RunOutcome.Limit.maxTime.rawValue)

@@ -26,13 +26,12 @@ extension WarningCode {
             remedy: "select the value with match, or change the selector or type",
             see: "guides/numbers-and-dates.md#conversion-warnings"),
         WarningCode(
-            "document_broken", .possibleLoss,
-            cause: "a DOCX, ODT or EPUB file is damaged",
-            remedy: "download it and inspect it"),
-        WarningCode(
-            "document_failed", .possibleLoss,
-            cause: "pandoc could not start",
-            remedy: "try again"),
+            "document_unread", .possibleLoss,
+            cause:
+                "the text of a document is missing, in whole or in part: it is damaged, encrypted, scanned,"
+                + " truncated or of another format",
+            remedy: "download it with --save, and inspect it",
+            see: "guides/content.md#documents"),
         WarningCode(
             "document_incomplete", .possibleLoss,
             cause: "documents of the scrape API may lack content",
@@ -40,14 +39,9 @@ extension WarningCode {
             see: "guides/scrape-api.md"),
         WarningCode(
             "document_limit", .possibleLoss, hidesPages: true,
-            cause: "pandoc reached a limit on time, memory or output",
-            remedy: "download the document and run pandoc on it",
+            cause: "pdftotext or pandoc reached a limit on time, memory or output",
+            remedy: "download the document and run that program on it",
             see: "limits.md#crawling"),
-        WarningCode(
-            "document_truncated", .possibleLoss,
-            cause: "a DOCX, ODT or EPUB file was not downloaded in full",
-            remedy: "raise download_config.max_response_size, or crawl with --save, which takes any size",
-            see: "guides/content.md#documents"),
         WarningCode(
             "invalid_embedded_json", .possibleLoss, hidesPages: true,
             cause: "a block was skipped: …",
@@ -65,9 +59,9 @@ extension WarningCode {
             see: "guides/crawl.md#links"),
         WarningCode(
             "pagination_failed", .possibleLoss, hidesPages: true,
-            cause: "pagination ended at a next page that could not be fetched, or has no items",
-            remedy: "inspect it with mocra fetch: the site may limit requests, or ask for a login or a"
-                + " CAPTCHA",
+            cause: "pagination ended early: the next page could not be fetched, has no URL, or kept having"
+                + " nothing new",
+            remedy: "inspect the page with mocra fetch, and check `paginate` and the step's selectors",
             see: "guides/lists-and-forms.md#when-pagination-stops"),
         WarningCode(
             "pagination_gap", .possibleLoss, hidesPages: true,
@@ -78,12 +72,6 @@ extension WarningCode {
             "pagination_limit", .possibleLoss, severity: .limit,
             cause: "pagination stopped at the default limit of … pages",
             remedy: "set `paginate.max` in the module",
-            see: "guides/lists-and-forms.md#when-pagination-stops"),
-        WarningCode(
-            "pagination_no_url", .possibleLoss, hidesPages: true,
-            cause: "pagination ended because its selector matched but gave no URL: …",
-            remedy: "select the link or submit button itself, or use the page parameter that the script"
-                + " sends",
             see: "guides/lists-and-forms.md#when-pagination-stops"),
         WarningCode(
             "pagination_overlap", .possibleLoss, hidesPages: true,
@@ -97,56 +85,16 @@ extension WarningCode {
                 + " `paginate.in` and `paginate.step`",
             see: "guides/lists-and-forms.md#when-pagination-stops"),
         WarningCode(
-            "pagination_stalled", .possibleLoss, hidesPages: true,
-            cause: "pagination stopped after … consecutive pages with nothing new",
-            remedy: "check the step's selectors; set `paginate.max` to continue past such pages",
-            see: "guides/lists-and-forms.md#when-pagination-stops"),
-        WarningCode(
-            "pandoc_missing", .possibleLoss,
-            cause: "pandoc is not on PATH",
-            remedy: "install pandoc 2.15 or later"),
-        WarningCode(
             "partial_number", .note,
             cause: "a pattern may have matched only part of a number, or omitted its sign or multiplier."
                 + " The match was used",
             remedy: "remove the pattern, or include those parts in it",
             see: "guides/numbers-and-dates.md#conversion-warnings"),
         WarningCode(
-            "pdf_broken", .possibleLoss,
-            cause: "a PDF is damaged",
-            remedy: "download it and inspect it"),
-        WarningCode(
-            "pdf_encrypted", .possibleLoss,
-            cause: "a PDF needs a password",
-            remedy: "download it and open it with its password",
+            "tool_missing", .certainLoss,
+            cause: "documents have no text, because pdftotext or pandoc is not on PATH or could not start",
+            remedy: "install poppler-utils, or pandoc 2.15 or later",
             see: "guides/content.md#documents"),
-        WarningCode(
-            "pdf_failed", .possibleLoss,
-            cause: "pdftotext could not start",
-            remedy: "try again"),
-        WarningCode(
-            "pdf_limit", .possibleLoss, hidesPages: true,
-            cause: "pdftotext reached a limit on time, memory or output",
-            remedy: "download the PDF and run pdftotext on it",
-            see: "limits.md#crawling"),
-        WarningCode(
-            "pdf_pages_without_text", .possibleLoss,
-            cause: "a PDF has no text on … of its … pages",
-            remedy: "if they are scanned and not blank, download it and run OCR on it",
-            see: "guides/content.md#documents"),
-        WarningCode(
-            "pdf_scanned", .possibleLoss,
-            cause: "a PDF has no text, and mocra does no OCR",
-            remedy: "download it and run OCR on it",
-            see: "guides/content.md#documents"),
-        WarningCode(
-            "pdf_truncated", .possibleLoss,
-            cause: "a PDF was not downloaded in full",
-            remedy: "raise download_config.max_response_size, or crawl with --save, which takes any size"),
-        WarningCode(
-            "pdftotext_missing", .possibleLoss,
-            cause: "pdftotext is not on PATH",
-            remedy: "install poppler-utils"),
         WarningCode(
             "selector_failed", .possibleLoss, hidesPages: true,
             cause: "a selector failed, so its field is empty: …",
@@ -161,15 +109,6 @@ extension WarningCode {
             cause: "an XPath expression uses a prefix that the document does not declare",
             remedy: "bind the prefix with `namespaces`, or use the document's own prefix",
             see: "guides/extraction.md#xml"),
-        WarningCode(
-            "unsupported_document", .possibleLoss,
-            cause: "a document was not converted, because of its format",
-            remedy: "only PDF, DOCX, ODT and EPUB are converted; save other documents with --save",
-            see: "guides/content.md#documents"),
-        WarningCode(
-            "unsupported_type", .possibleLoss,
-            cause: "linked files that are neither text nor PDF have no document",
-            remedy: "download them with mocra crawl --save"),
         WarningCode(
             "xml_entity", .possibleLoss,
             cause: "an XML entity was not expanded because it is external, recursive or too large",

@@ -2,13 +2,13 @@ extension WarningCode {
     /// Sinks, archives and saved files.
     static let outputs: [WarningCode] = [
         WarningCode(
-            "archive_incomplete", .possibleLoss,
+            "archive_incomplete", .certainLoss,
             cause: "the node has not uploaded the WARC records or tar samples of these pages, and they"
                 + " could not be fetched again",
             remedy: "start the node with its data directory, or see the other nodes' logs for the URLs",
             see: "guides/sharding.md#warc-parts-in-s3"),
         WarningCode(
-            "archive_pending", .possibleLoss,
+            "archive_pending", .certainLoss,
             cause: "the node was lost before it had uploaded some WARC records or tar shards, and their"
                 + " pages have not been fetched again yet",
             remedy: "let the run continue, or start the node with its data directory",
@@ -38,11 +38,6 @@ extension WarningCode {
             remedy: "use the paths in the items",
             see: "guides/files.md#names"),
         WarningCode(
-            "files_refused", .possibleLoss,
-            cause: "no file of type … was saved, because … refused the links to them",
-            remedy: "crawl again with a further --include that matches the example, or an --exclude that"
-                + " does not"),
-        WarningCode(
             "index_unsorted", .note,
             cause: "an archive's index is too large to sort during a stop, and replay tools need it sorted",
             remedy: "resume the crawl until it ends, or run `LC_ALL=C sort -o FILE FILE` on it",
@@ -59,7 +54,7 @@ extension WarningCode {
             remedy: "deduplicate on _mocra_id",
             see: "guides/s3.md#parts-and-manifest"),
         WarningCode(
-            "items_undelivered", .possibleLoss,
+            "items_undelivered", .certainLoss,
             cause: "the run was cancelled before a sink had confirmed these items, so it may lack them",
             remedy: "to lose no item, pause a run and let its sinks catch up before you cancel it",
             see: "guides/sharding.md#output"),
@@ -69,10 +64,15 @@ extension WarningCode {
             remedy: "to fetch them, add --save-type audio,video, which also works for WARC output",
             see: "guides/files.md#saving-files"),
         WarningCode(
-            "no_files_saved", .possibleLoss,
+            "no_files_saved", .certainLoss,
             cause: "no response was a file that the options for saving accept",
             remedy: "check that --include, --exclude and --allow-host let the crawl reach the files, and"
-                + " that --save-type and --save-match accept them"),
+                + " that --save-type and --save-match accept them; if there may be none, use --allow-empty"),
+        WarningCode(
+            "no_items", .certainLoss,
+            cause: "pages were read, but gave no item, or no selector matched on any of them",
+            remedy: "try the selectors with mocra shell; if the job may be empty, use --allow-empty",
+            see: "guides/crawl.md#exit-codes"),
         WarningCode(
             "noindex_files", .note,
             cause: "files were saved although they have the directive …",
@@ -84,7 +84,7 @@ extension WarningCode {
             remedy: "unless you have moved them on purpose, restore them or crawl again with …",
             see: "guides/recrawls.md#outputs"),
         WarningCode(
-            "output_incomplete", .possibleLoss,
+            "output_incomplete", .certainLoss,
             cause: "an output was added or left out on a resume, a directory of files was removed during"
                 + " the crawl, or an upsert table or a Markdown directory missed passes",
             remedy: "read the outputs together. For missed passes, run a pass with --write-unchanged",
@@ -100,25 +100,19 @@ extension WarningCode {
             remedy: "submit the job again, and use rotation for files that are shipped during a run",
             see: "guides/sharding.md#output"),
         WarningCode(
-            "output_missing", .possibleLoss,
+            "output_missing", .certainLoss,
             cause: "a node was lost during the run and is not back with its data directory, so its output"
                 + " may be missing",
             remedy: "start the node with that directory, or have its pages fetched again",
             see: "guides/sharding.md#files-on-the-node"),
         WarningCode(
-            "output_moved", .possibleLoss,
-            cause: "its file was moved away during the run, so it lacks the earlier items",
-            remedy: "read it together with the earlier file; without that, submit the job again",
-            see: "guides/sharding.md#output"),
-        WarningCode(
-            "output_not_refetched", .possibleLoss,
+            "output_not_refetched", .certainLoss,
             cause: "the node's files have the output of these pages, whose requests cannot be repeated",
             remedy: "start the node with its data directory, or see the other nodes' logs for the URLs",
             see: "guides/sharding.md#files-on-the-node"),
         WarningCode(
-            "output_restarted", .possibleLoss,
-            cause: "an output's file was moved away or emptied, so it starts again without the earlier"
-                + " items",
+            "output_moved", .certainLoss,
+            cause: "its file was moved away or emptied, so it lacks the earlier items",
             remedy: "read it together with the earlier file; without that, crawl again",
             see: "guides/sinks.md#resuming"),
         WarningCode(
@@ -133,7 +127,7 @@ extension WarningCode {
             remedy: "replay them with their own --module, or without the other archives",
             see: "guides/warc.md#replaying-an-archive"),
         WarningCode(
-            "revisit_unresolved", .possibleLoss,
+            "revisit_unresolved", .certainLoss,
             cause: "revisit records were skipped, because their originals were large, or not among the"
                 + " latest responses",
             remedy: "for their rows, replay without --stream and with the archives that have the originals",

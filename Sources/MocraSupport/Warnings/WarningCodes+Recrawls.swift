@@ -42,14 +42,8 @@ extension WarningCode {
             cause: "items lack a field of item_key, so they are identified by their page and position",
             remedy: "make the key fields required"),
         WarningCode(
-            "list_emptied", .possibleLoss,
-            cause: "a list that had items has none, so it may be a login or error page; nothing was"
-                + " removed",
-            remedy: "if the list is really empty, crawl again with --confirm-removals",
-            see: "guides/recrawls.md#a-modules-items"),
-        WarningCode(
             "page_suspect", .possibleLoss,
-            cause: "a page turned into …; it counts as failed, and its change was withheld",
+            cause: "a page turned into an error, a login form or an empty list, and its change was withheld",
             remedy: "if that is its new content, crawl again with --confirm-removals",
             see: "guides/recrawls.md#failures"),
         WarningCode(

@@ -29,11 +29,6 @@ extension WarningCode {
             cause: "scripts removed content, so pages were read without them, and lack what they added",
             remedy: "if content is missing, use --render always"),
         WarningCode(
-            "render_download", .possibleLoss,
-            cause: "actions started a download, so the page stayed as it was",
-            remedy: "request the file in a step: the page has a hidden link to it, unless a POST returned"
-                + " it"),
-        WarningCode(
             "render_failed", .possibleLoss, hidesPages: true,
             cause: "pages were read without their scripts, because rendering failed: …",
             remedy: "use --render always to make these pages dead letters"),
@@ -51,9 +46,9 @@ extension WarningCode {
             cause: "the action … was still adding content when it stopped",
             remedy: "raise its max, or downloaders.browser.timeout_ms"),
         WarningCode(
-            "render_new_tab", .possibleLoss,
-            cause: "actions opened a new tab, which was not read",
-            remedy: "request the tab's URL in a step"),
+            "render_not_followed", .possibleLoss,
+            cause: "actions opened a new tab or started a download, which was not read",
+            remedy: "request its URL in a step"),
         WarningCode(
             "render_no_button", .possibleLoss,
             cause: "the action more found no button that matches …",
@@ -64,7 +59,7 @@ extension WarningCode {
             remedy: "capture the list's JSON responses, or use paginate"),
         WarningCode(
             "render_request_failed", .possibleLoss,
-            cause: "a request of a rendered page failed: …",
+            cause: "a request of a rendered page failed, or was for a WebSocket or an event stream",
             remedy: "check whether the page needs it"),
         WarningCode(
             "render_skipped", .note, hidesPages: true,
@@ -74,9 +69,5 @@ extension WarningCode {
             "render_unsettled", .possibleLoss,
             cause: "pages were still loading or changing, and were taken as they stood",
             remedy: "if content is missing, raise downloaders.browser.wait_ms or --concurrency"),
-        WarningCode(
-            "render_websocket", .possibleLoss,
-            cause: "the page tried a WebSocket or an event stream, which is blocked",
-            remedy: "if content is missing, request the site's API directly"),
     ]
 }

@@ -24,7 +24,7 @@ extension WarningCode {
             remedy: "run `mocra shard import FILE`, then resume",
             see: "guides/store-shards.md"),
         WarningCode(
-            "shard_records_lost", .possibleLoss,
+            "shard_records_lost", .certainLoss,
             cause: "the broker lost records of the shard, so pages of its domains and their items may be"
                 + " missing or repeated",
             remedy: "for a complete result, dispatch the run again",

@@ -12,8 +12,9 @@ extension WarningCode {
             cause: "this header may have a secret, so other sites did not get it",
             remedy: "if they need it, use --public-header NAME", see: "guides/requests.md#who-gets-a-header"),
         WarningCode(
-            "block_list_unreadable", .note,
-            cause: "a block list was changed and has an error, so its earlier entries still apply",
+            "list_unreadable", .possibleLoss,
+            cause: "a block list or pattern file was changed and has an error, so its earlier entries still"
+                + " apply",
             remedy: "correct the file",
             see: "guides/open-crawls.md#block-lists"),
         WarningCode(
@@ -41,11 +42,12 @@ extension WarningCode {
             cause: "URLs grew from link to link beyond frontier.max_url_length",
             remedy: "this is usually a trap, which --exclude avoids"),
         WarningCode(
-            "include_unmatchable", .possibleLoss,
-            cause: "an --include pattern can match no URL, because ^ stands for the start of http or https",
-            remedy: "remove the ^, or write ^https?://[^/]+ before a path"),
+            "pattern_unmatched", .possibleLoss,
+            cause: "an include pattern or file matched no link, or an exclude pattern or file looks mistaken",
+            remedy: "correct or remove it; it is a regular expression for the whole URL",
+            see: "guides/crawl.md#what-each-rule-matched"),
         WarningCode(
-            "include_unmatched", .possibleLoss,
+            "include_unmatched", .certainLoss,
             cause: "no link matched an include pattern, so none was followed",
             remedy: "crawl again with an --include that matches the example; it is a regular expression"
                 + " for the whole URL, in which ? needs a backslash"),
@@ -76,7 +78,7 @@ extension WarningCode {
             remedy: "crawl again, and name the parameters to drop"),
         WarningCode(
             "links_refused", .possibleLoss,
-            cause: "URL patterns refused all links of the seeds, most often …",
+            cause: "URL patterns refused all links of the seeds, all links to pages, or all files of a type",
             remedy: "crawl again with patterns that allow the example, or with --depth 0 for the seeds"
                 + " alone"),
         WarningCode(
@@ -111,17 +113,7 @@ extension WarningCode {
             cause: "links were left out because a path pattern took too long",
             remedy: "simplify includePaths and excludePaths"),
         WarningCode(
-            "pattern_list_unreadable", .possibleLoss,
-            cause: "a pattern file was changed and has an error, so its earlier entries still apply",
-            remedy: "correct the file",
-            see: "guides/crawl.md#pattern-files"),
-        WarningCode(
-            "seed_links_refused", .possibleLoss,
-            cause: "no link of the first page was followed, because none is below its path and allowed by"
-                + " the patterns",
-            remedy: "start higher up, set crawlEntireDomain, or change includePaths and excludePaths"),
-        WarningCode(
-            "seed_nofollow", .possibleLoss,
+            "seed_nofollow", .possibleLoss, hidesPages: true,
             cause: "a seed has a nofollow directive, so none of its links was followed",
             remedy: "start from another page, or use --robots ignore if the site is yours"),
         WarningCode(

@@ -57,6 +57,12 @@ extension WarningCode {
             remedy: "resume with --retry-failed, or make such failures dead letters with policy.overrides",
             see: "guides/dead-letters.md#default-retry-policy"),
         WarningCode(
+            "pages_lost", .certainLoss,
+            cause: "at least three pages, and a tenth of all, were lost to server errors, stand-ins or an"
+                + " ended session",
+            remedy: "resume with --retry-failed once the site works again",
+            see: "guides/crawl.md#exit-codes"),
+        WarningCode(
             "redirect_cycle", .possibleLoss,
             cause: "URLs redirect back to themselves",
             remedy: "if the site expects a cookie, use --cookies"),
@@ -89,6 +95,11 @@ extension WarningCode {
             remedy: "check the reported status or error, and resume with --retry-failed",
             see: "guides/crawl.md#politeness"),
         WarningCode(
+            "same_result", .possibleLoss,
+            cause: "many inputs of a list, or many saved files, ended at one URL or body",
+            remedy: "if that is a placeholder, drop the rows with this URL or hash",
+            see: "guides/crawl.md#stand-ins"),
+        WarningCode(
             "session_ids", .note,
             cause: "the session id parameter \"…\" was removed from links",
             remedy: "if pages are missing, use --cookies or --set frontier.strip_session_ids=false"),
@@ -108,6 +119,11 @@ extension WarningCode {
             cause: "the next page omits this query, so it may show another search of the same session",
             remedy: "repeat the query in that request, or give each search its own session or cookiejar",
             see: "guides/lists-and-forms.md#searches-that-the-session-holds"),
+        WarningCode(
+            "stand_in", .possibleLoss, hidesPages: true,
+            cause: "the site sent a bot check or a consent form in place of pages",
+            remedy: "ask the site's owner for access, or pass a browser's cookies with --cookie-file",
+            see: "guides/crawl.md#stand-ins"),
         WarningCode(
             "unconfirmed_failures", .possibleLoss,
             cause: "requests failed while the path to the web was overloaded or unreliable, so their sites"

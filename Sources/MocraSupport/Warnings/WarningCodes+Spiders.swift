@@ -41,12 +41,7 @@ extension WarningCode {
             remedy: "skip such links in the spider"),
         WarningCode(
             "spider_item_not_returned", .possibleLoss,
-            cause: "process_item returned None, so later pipelines and the outputs lack the item",
-            remedy: "return the item, or raise DropItem"),
-        WarningCode(
-            "spider_item_replaced", .possibleLoss,
-            cause: "process_item returned an object that is no item, so the outputs get the last item"
-                + " before it",
+            cause: "process_item returned None or an object that is no item, so the outputs lack its result",
             remedy: "return the item, or raise DropItem"),
         WarningCode(
             "spider_items_dropped", .possibleLoss,
@@ -57,8 +52,8 @@ extension WarningCode {
             see: "guides/scrapy-projects.md#pipelines-that-keep-state"),
         WarningCode(
             "spider_late_change", .note,
-            cause: "a callback changes a value after yielding its request, which keeps the earlier copy",
-            remedy: "complete the value before the yield",
+            cause: "a callback changes a value of which requests already have their own copies",
+            remedy: "complete the value before the yield, or pass it from each request to the next",
             see: "guides/python.md#items-and-state"),
         WarningCode(
             "spider_meta_ignored", .possibleLoss,
@@ -80,11 +75,6 @@ extension WarningCode {
                 + " get the last ones again",
             remedy: "check what the pipelines count or store",
             see: "guides/scrapy-projects.md#pipelines-that-keep-state"),
-        WarningCode(
-            "spider_shared_context", .note,
-            cause: "a callback changes a value that several requests were given, but each has its own copy",
-            remedy: "request the parts one after another, and pass the value from each to the next",
-            see: "guides/python.md#items-and-state"),
         WarningCode(
             "spider_start_failed", .possibleLoss, severity: .limit,
             cause: "the spider's start raised an exception",

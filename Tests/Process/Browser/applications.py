@@ -291,8 +291,8 @@ def test_new_tabs_and_downloads(lab: Lab) -> None:
         "#link": ("GET /result?link", set()),
         "#script": ("GET /result?script", set()),
         "#form": ("POST /result q=1", set()),
-        "#empty": ("Start", {"render_new_tab"}),
-        "#file": ("Start", {"render_download"}),
+        "#empty": ("Start", {"render_not_followed"}),
+        "#file": ("Start", {"render_not_followed"}),
     }
     for selector, result in expected.items():
         assert (found := shown(lab, site.url, {"click": selector})) == result, (selector, found)
@@ -304,7 +304,7 @@ def test_a_frame_cannot_open_a_tab_for_its_page(lab: Lab) -> None:
     other = Site(lab, {"/": page(script)}, "127.0.0.2")
     site.routes["/"] = Reply(f"<p id=app>Start</p><iframe src={other.url}/></iframe>")
     text, codes = shown(lab, site.url, {"evaluate": "frames[0].postMessage(1, '*')"})
-    assert text == "Start" and codes <= {"render_new_tab"} and not site.seen("/forged"), (text, codes)
+    assert text == "Start" and codes <= {"render_not_followed"} and not site.seen("/forged"), (text, codes)
 
 
 def test_a_sandboxed_frame_cannot_open_a_tab_for_its_page(lab: Lab) -> None:
@@ -317,7 +317,7 @@ def test_a_sandboxed_frame_cannot_open_a_tab_for_its_page(lab: Lab) -> None:
     }
     site = Site(lab, routes)
     text, codes = shown(lab, site.url, {"evaluate": "frames[0].postMessage(1, '*')"}, {"wait": ".asked"})
-    assert text == "Start" and codes <= {"render_new_tab"} and not site.seen("/forged"), (text, codes)
+    assert text == "Start" and codes <= {"render_not_followed"} and not site.seen("/forged"), (text, codes)
 
 
 def test_fonts(lab: Lab) -> None:

@@ -81,11 +81,7 @@ def test_rules_for_a_pages_requests(lab: Lab) -> None:
     )
     flags = ["--header=Authorization: Bearer key", "--cookie=session=1", "--concurrency=1"]
     [item], summary = crawl(lab, site.url, "--render=always", HEADING, *flags)
-    assert item["h"] == "Done" and warnings(summary) == {
-        "render_request_failed",
-        "render_websocket",
-        "out_of_scope",
-    }, summary
+    assert item["h"] == "Done" and warnings(summary) == {"render_request_failed", "out_of_scope"}, summary
     assert not overlaps and len(site.seen("/")) == 2, "the page is retried once after the 429"
     assert site.seen("/after")[0].at - site.seen("/limited")[0].at >= 1
     assert not site.seen("/private") and {seen.path for seen in other.requests} == {

@@ -113,8 +113,8 @@ def test_an_option_starts_a_file_again_that_was_moved_away(lab, form, rotates):
     out.mkdir()
     said = run(lab, *FINISH, code=1).stderr
     assert "--restart-outputs" in said and "progress is saved" not in said
-    summary = json.loads(run(lab, *FINISH, "--restart-outputs").stdout)
-    assert list(sites.warnings(summary)) == ["output_restarted"]
+    summary = json.loads(run(lab, *FINISH, "--restart-outputs", code=3).stdout)
+    assert list(sites.warnings(summary)) == ["output_moved"]
     [new] = out.glob(f"a*.{form}")
     assert new.name == f"a{'-00003' * rotates}.{form}"
     # The open part of these formats cannot be read.
@@ -147,7 +147,7 @@ def test_a_restart_destroys_no_file(lab, output, other):
 def test_dated_outputs_share_one_warning(lab):
     begin(lab, "-o=1.jsonl")
     run(lab, "crawl", "--resume=state", "--max-pages=5", "-o=2.jsonl", code=4)
-    assert run(lab, *FINISH, "--quiet", "-o=3.jsonl").stderr.count("output_incomplete") == 1
+    assert run(lab, *FINISH, "--quiet", "-o=3.jsonl", code=3).stderr.count("output_incomplete") == 1
 
 
 def test_a_markdown_directory_that_is_removed_during_a_crawl_is_reported(lab):

@@ -219,7 +219,7 @@ class History:
             for step in (event, self.dice.choice([self.stop, self.kill, self.kill])):
                 print(step.__name__)
                 step()
-        self.judge(json.loads(self.crawl("--resume=state", "--max-pages=-", codes=[0])[0]))
+        self.judge(json.loads(self.crawl("--resume=state", "--max-pages=-", codes=[3])[0]))
 
     def judge(self, summary):
         def files(pattern):

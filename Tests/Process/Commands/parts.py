@@ -44,7 +44,7 @@ def test_the_summary_counts_what_each_output_lacks(lab):
     run(lab, *resume, make_site(lab, 9).url, *FAST, "-o=a.jsonl", "-o=a.warc", "--max-pages=3", code=4)
     done = run(lab, *resume, "-o=b.csv", "--max-pages=5", code=4)
     assert incomplete(done) == {"a.jsonl": 2, "a.warc": 2, "b.csv": 3}
-    assert incomplete(run(lab, *resume, "-o=a.jsonl", "--max-pages=-")) == {
+    assert incomplete(run(lab, *resume, "-o=a.jsonl", "--max-pages=-", code=3)) == {
         "a.jsonl": 2,
         "a.warc": 7,
         "b.csv": 8,
@@ -85,14 +85,14 @@ def test_a_resume_refuses_an_output_that_has_vanished(lab, name):
 
 @pytest.mark.parametrize(
     ("name", "text", "flags", "code"),
-    [("b.jsonl", "{}\n", [], 0), ("b.jsonl", "{}", [], 1), ("b.json", "[]\n", ["--output-array"], 1)],
+    [("b.jsonl", "{}\n", [], 3), ("b.jsonl", "{}", [], 1), ("b.json", "[]\n", ["--output-array"], 1)],
 )
 def test_a_resume_appends_to_another_file_only_without_damage(lab, name, text, flags, code):
     run(lab, "crawl", make_site(lab, 5).url, *FAST, "--state=state", "-o=a.jsonl", "--max-pages=3", code=4)
     (lab.directory / name).write_text(text)
     run(lab, "crawl", "--resume=state", "--max-pages=-", "-o", name, *flags, code=code)
     after = (lab.directory / name).read_text()
-    assert after.startswith(text) and (after == text) == bool(code)
+    assert after.startswith(text) and (after == text) == (code == 1)
 
 
 def test_a_crawl_that_had_written_nothing_does_not_replace_a_later_crawls_file(lab):

@@ -23,6 +23,7 @@ from Content.sites import (
     redirect,
     run,
     start,
+    unread,
     wait_until,
     warnings,
 )
@@ -222,10 +223,10 @@ def test_pdf_text(lab: Lab) -> None:
     items, summary = crawl(lab, site, "--content", "text", *flags)
     assert (items["/text"]["text"], items["/unlabelled"]["text"]) == ("Bees make <b>honey</b>", "Wax")
     problems = {"pdf_scanned": 1, "pdf_encrypted": 1, "pdf_broken": 1}
-    assert warnings(summary) == problems | {"pdf_truncated": 1}, summary
+    assert unread(summary) == problems | {"pdf_truncated": 1}, summary
     assert items["/encrypted"]["text"] == "" and "encrypted" in items["/encrypted"]["message"]
     items, summary = crawl(lab, site, "--content", "html", *flags, "--save", "files")
-    assert warnings(summary) == problems and items["/large"]["html"].strip() == "<p>Large</p>", items[
+    assert unread(summary) == problems and items["/large"]["html"].strip() == "<p>Large</p>", items[
         "/large"
     ]
     assert "&lt;b&gt;honey" in items["/text"]["html"]
@@ -234,8 +235,8 @@ def test_pdf_text(lab: Lab) -> None:
 def test_pdftotext_is_limited_or_missing(lab: Lab) -> None:
     site = Site(lab, {"/": Reply(pdf("Bees"), "application/pdf")})
     environment = {"PATH": str(lab.directory), "SECRET": "visible"}
-    _, summary = crawl(lab, site, "--content", "text", env=environment)
-    assert warnings(summary) == {"pdftotext_missing": 1}
+    _, summary = crawl(lab, site, "--content", "text", env=environment, code=3)
+    assert warnings(summary) == {"tool_missing": 1}
     program = lab.directory / "pdftotext"
     # The limits are set right after the start.
     wait = 'while [ "$(ulimit -t)" = unlimited ]; do :; done'
@@ -245,7 +246,7 @@ def test_pdftotext_is_limited_or_missing(lab: Lab) -> None:
     program.chmod(0o755)
     assert crawl(lab, site, "--content", "text", env=environment)[0]["/"]["text"] == "1048576 KiB, 21 s"
     program.write_text(f"#!/bin/sh\n{wait}\nexec {shutil.which('yes')}\n")
-    assert warnings(crawl(lab, site, "--content", "text", env=environment)[1]) == {"pdf_limit": 1}
+    assert warnings(crawl(lab, site, "--content", "text", env=environment)[1]) == {"document_limit": 1}
 
 
 def test_wrong_options_are_refused(lab: Lab) -> None:

@@ -4,7 +4,7 @@ import shutil
 import subprocess
 
 from Content.content import pdf
-from Content.sites import Lab, Reply, Site, Skip, article, crawl, links, warnings
+from Content.sites import Lab, Reply, Site, Skip, article, crawl, links, unread, warnings
 
 DOCX = "application/vnd.openxmlformats-officedocument.wordprocessingml.document"
 SOURCE = "% Hive guide\n\n# Spring\n\nFeed *10-15* ml.\n\n| Hive | Frames |\n|---|---|\n| North | 12 |\n"
@@ -33,13 +33,13 @@ def test_office_documents_are_converted(lab: Lab) -> None:
                 items[path]
             )
         assert items["/docx"]["headline"] == "Hive guide"
-        assert warnings(summary) == {"unsupported_document": 1, "document_broken": 1}, summary
+        assert unread(summary) == {"unsupported_document": 1, "document_broken": 1}, summary
 
 
 def test_pandoc_is_optional(lab: Lab) -> None:
     site = Site(lab, {"/": Reply(b"PK\3\4 word/document.xml", DOCX)})
-    items, summary = crawl(lab, site, "--content", "text", env={"PATH": str(lab.directory)})
-    assert warnings(summary) == {"pandoc_missing": 1} and items["/"]["text"] == ""
+    items, summary = crawl(lab, site, "--content", "text", env={"PATH": str(lab.directory)}, code=3)
+    assert warnings(summary) == {"tool_missing": 1} and items["/"]["text"] == ""
 
 
 def test_the_bytes_decide_the_format(lab: Lab) -> None:

@@ -96,5 +96,13 @@ def warnings(summary: Item) -> dict[str, int]:
     return {warning["code"]: warning["count"] for warning in summary["warnings"]}
 
 
+def unread(summary: Item) -> dict[str, int]:
+    """As `warnings`, with the reason in place of the code `document_unread`."""
+    return {
+        warning["subject" if warning["code"] == "document_unread" else "code"]: warning["count"]
+        for warning in summary["warnings"]
+    }
+
+
 def files_in(directory: Path) -> set[str]:
     return {str(path.relative_to(directory)) for path in directory.rglob("*") if not path.is_dir()}

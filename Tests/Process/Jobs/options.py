@@ -21,7 +21,7 @@ OF_THE_COMMAND = {"quiet", "json", "job", "print-job", "submit", "key-file", "ac
 OF_THE_COMMAND |= {"resume", "ignore-move", "name", "strict"}
 # On this site, these give the rows and requests of a plain crawl.
 WITHOUT_VISIBLE_EFFECT = {"delay", "concurrency", "max-time", "allow-private", "max-bandwidth", "render"}
-WITHOUT_VISIBLE_EFFECT |= {"rotate-time", "rotate", "patience"}
+WITHOUT_VISIBLE_EFFECT |= {"rotate-time", "rotate", "patience", "allow-empty"}
 
 
 class Site:
@@ -93,6 +93,7 @@ def samples(lab, site):
         **{"rotate-time": "1h", "content": "markdown", "delay": "30", "concurrency": "1", "robots": "ignore"},
         **{"header": "X-Test: 1", "cookie": "a=b", "render": "never", "purpose": "ai-train"},
         **{"public-header": "X-Test", "follow-actions": "/logout"},
+        **{"include-glob": "/one", "exclude-glob": "/on*"},
         **{"user-agent": "sample/1.0", "max-bandwidth": "10MB", "set": "frontier.max_pages_per_host=1"},
         **{"spider-arg": "a=b", "spider-setting": "A=b", "spider-workers": "2", "spider-resume": "stop"},
         **{"metrics": "0", "cache-ttl": "1h", "drop-param": "sort", "accept-status": "403", "patience": "5m"},

@@ -6,8 +6,6 @@ import subprocess
 from harness import MOCRA, ROOT
 
 TABLE = ROOT / "Sources/MocraSupport/Warnings"
-# A converter puts these together from its name or the kind of its document.
-COMPOSED = re.compile(r"(pdf|document|pdftotext|pandoc)_[a-z]+")
 
 
 def reference():
@@ -30,10 +28,10 @@ def test_the_reference_is_the_table():
 def test_every_code_of_the_sources_has_a_row():
     text = sources("Sources/**/*.swift") + sources("python/mocra_crawler/**/*.py")
     used = set(re.findall(r'CrawlWarning\(\s*(?:code: )?"(\w+)"', text))
-    assert "include_unmatched" in used and "spider_state" in used
+    assert "pages_lost" in used and "spider_state" in used
     assert used - declared() == set()
 
 
 def test_every_row_has_a_use():
     text = sources("Sources/**/*.swift") + sources("python/mocra_crawler/**/*.py")
-    assert [code for code in declared() if f'"{code}"' not in text and not COMPOSED.fullmatch(code)] == []
+    assert [code for code in declared() if f'"{code}"' not in text] == []

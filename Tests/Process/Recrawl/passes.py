@@ -117,7 +117,7 @@ def test_a_pass_continues_the_archive_of_the_earlier_ones(lab):
     again = ("crawl", site.url, *FAST, "--changes", "--state=state", "--json", "-o=a.warc")
     assert "output_incomplete" not in run(lab, *again).stdout
     (lab.directory / "a.warc").unlink()
-    assert "output_incomplete" in run(lab, *again).stdout
+    assert "output_incomplete" in run(lab, *again, code=3).stdout
     for number in (1, 2):
         run(lab, "crawl", site.url, *FAST, "--changes", "-o=b.warc", "--rotate=1MB")
         (lab.directory / f"b-0000{number}.warc").unlink()
@@ -161,34 +161,34 @@ def test_a_pass_repairs_the_part_that_a_killed_one_left_open(lab):
 def test_a_lost_markdown_directory_is_named_until_it_is_filled(lab):
     site = articles(lab, a="ants", b="bees")
 
-    def warns(*flags):
-        said = run(lab, "crawl", site.url, *FAST, "--changes", "--markdown-dir=pages", *flags).stderr
+    def warns(*flags, code=0):
+        said = run(lab, "crawl", site.url, *FAST, "--changes", "--markdown-dir=pages", *flags, code=code).stderr
         return "output_incomplete" in said and "--write-unchanged" in said
 
     assert [warns(), warns()] == [False, False]
     files = set(lab.directory.rglob("*.md"))
     shutil.rmtree(lab.directory / "pages")
     site.pages["/a"] = sites.article("apes")
-    assert [warns(), warns(), warns("--write-unchanged")] == [True, True, False]
+    assert [warns(code=3), warns(code=3), warns("--write-unchanged")] == [True, True, False]
     assert set(lab.directory.rglob("*.md")) == files
     assert [warns(), warns()] == [False, False]
     for file in files:
         file.unlink()
     (lab.directory / "pages/README.md").write_text("# Our pages\n")
-    assert warns()
+    assert warns(code=3)
 
 
 def test_a_table_that_missed_passes_is_named_until_it_is_filled(lab):
     site = articles(lab, a="ants")
     changes(lab, site)
 
-    def warns(*flags):
+    def warns(*flags, code=0):
         flags = ("--changes", "--state=state", "--upsert", "-o=a.sqlite", "--json", *flags)
         return "output_incomplete" in sites.warnings(
-            json.loads(run(lab, "crawl", site.url, *FAST, *flags).stdout)
+            json.loads(run(lab, "crawl", site.url, *FAST, *flags, code=code).stdout)
         )
 
-    assert [warns(), warns(), warns("--write-unchanged"), warns()] == [True, True, False, False]
+    assert [warns(code=3), warns(code=3), warns("--write-unchanged"), warns()] == [True, True, False, False]
 
 
 def test_a_mirror_without_its_attributes_is_updated_and_the_users_files_stay(lab):

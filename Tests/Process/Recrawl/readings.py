@@ -172,7 +172,8 @@ def test_a_failure_is_no_change(lab: Lab) -> None:
     site.pages |= failures
     for crawl in [*crawls, crawls[1]]:
         assert crawl.run() == [], changes(crawl.items)
-        assert [each["count"] for each in crawl.summary["warnings"] if each["code"] == "page_suspect"] == [7]
+        assert [each["count"] for each in crawl.summary["warnings"] if each["code"] == "page_suspect"] == [6]
+        assert "stand_in" in crawl.warnings
     site.pages |= healthy
     assert [crawl.run() for crawl in crawls] == [[], []]
     site.pages |= {"/empty": failures["/empty"], "/crash": Reply(status=410)}

@@ -159,7 +159,7 @@ def test_doubtful_readings_remove_nothing(lab: Lab) -> None:
     assert keyed.run() and site.run()
     shop.outage, shop.outage_prefix = "empty", "/list/1"
     for _ in range(2):
-        assert keyed.run() == [] and "list_emptied" in keyed.warnings
+        assert keyed.run() == [] and "page_suspect" in keyed.warnings
 
     shop.outage, shop.outage_prefix = "404", "/"
     assert site.run("--exclude", "/p/", code=None) == [] and "removals_withheld" in site.warnings

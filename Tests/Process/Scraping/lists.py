@@ -112,7 +112,7 @@ class Pagination(Case):
         for link in ('<a class=next href="javascript:go({})">', '<a class=next href="#">', "<b class=next>"):
             site = self.site(lambda request, link=link: linked(request, link=link))
             self.check(
-                self.scrape(site, LIST + 'paginate = "css:.next"'), "text", ALL[:5], ["pagination_no_url"]
+                self.scrape(site, LIST + 'paginate = "css:.next"'), "text", ALL[:5], ["pagination_failed"]
             )
 
     def test_last_page_keeps_its_next_element(self):

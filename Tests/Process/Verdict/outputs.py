@@ -75,8 +75,8 @@ def test_a_pass_warns_once_about_a_lost_directory_and_its_remedy_restores_it(lab
     assert files_in(lab.directory / "files") == {f"{site.folder}/a.pdf"}
 
 
-@pytest.mark.parametrize(("action", "code", "warning"), [("delete", 3, "lost"), ("rename", 0, "moved")])
-def test_a_sharded_run_reports_what_became_of_its_file(lab, action, code, warning):
+@pytest.mark.parametrize(("action", "warning"), [("delete", "lost"), ("rename", "moved")])
+def test_a_sharded_run_reports_what_became_of_its_file(lab, action, warning):
     config = {"sinks": [{"type": "jsonl", "path": f"{lab.directory}/rows-{{run}}.jsonl"}]}
     fleet, site = jobs.Fleet(lab, config, size=1, shards=2), chain(lab)
 
@@ -87,7 +87,7 @@ def test_a_sharded_run_reports_what_became_of_its_file(lab, action, code, warnin
             file.unlink() if action == "delete" else file.rename(lab.directory / "kept")
 
     site.observers.append(disturb)
-    summary = jobs.summary(fleet.submit(site.url + "/", "--json"), code)
+    summary = jobs.summary(fleet.submit(site.url + "/", "--json"), 3)
     assert {one for one in warnings(summary) if one.startswith("output_")} == {f"output_{warning}"}
 
 

@@ -32,14 +32,13 @@ def counts(summary):
 @pytest.mark.parametrize(
     ("flags", "codes", "remedy", "path"),
     [
-        ("--include ^/docs/", {"include_unmatchable", "include_unmatched"}, "--include /docs/", "/docs/a"),
         ("--include /manual/", {"include_unmatched"}, "--include /docs/", "/docs/a"),
         ("--exclude /[a-z]+/", {"links_refused"}, "--exclude /blog/", "/docs/a"),
         ("--exclude /[a-z]+/", {"links_refused"}, "--exclude /[a-z]+/ --depth 0", "/"),
         ("--save out --save-type zip", {"no_files_saved"}, "--save out --save-type pdf", "/files/a.pdf"),
         (
             "--include /docs/ --save out --save-type pdf",
-            {"files_refused"},
+            {"no_files_saved"},
             "--include /docs/ --include /files/ --save out --save-type pdf",
             "/files/a.pdf",
         ),
@@ -47,7 +46,7 @@ def counts(summary):
 )
 def test_a_rule_that_defeats_the_job_warns_and_its_remedy_works(lab, flags, codes, remedy, path):
     site = manual(lab)
-    _, summary = crawl(lab, site, *flags.split())
+    _, summary = crawl(lab, site, *flags.split(), code=0 if codes == {"links_refused"} else 3)
     assert warnings(summary).keys() == codes
     crawl(lab, site, *flags.split(), "--fresh", "--strict", code=3)
     items, summary = crawl(lab, site, *remedy.split(), "--fresh", "--strict")
@@ -56,7 +55,7 @@ def test_a_rule_that_defeats_the_job_warns_and_its_remedy_works(lab, flags, code
 
 @pytest.mark.parametrize(
     "flags",
-    ["", "--exclude /nowhere/", "--include /docs/ --include /nowhere/", "--depth 1", "--drop-param *"],
+    ["", "--exclude /nowhere/", "--include /docs/ --include /blog/", "--depth 1", "--drop-param *"],
 )
 def test_ordinary_rules_pass_the_strict_check(lab, flags):
     _, summary = crawl(lab, manual(lab), *flags.split(), "--strict")
@@ -68,7 +67,8 @@ def test_a_later_include_pattern_is_judged_by_the_queued_urls(lab, pattern, expe
     pages = {path: links() for path in ("/a/1", "/a/2", "/b/1", "/b/2")}
     site = Site(lab, pages | {"/": links(*pages)})
     crawl(lab, site, *STATE, "--max-pages", "1", code=4)
-    done = run(lab, "crawl", "--resume", "state", "--max-pages", "100", "--include", pattern, "--json")
+    flags = ("--max-pages", "100", "--include", pattern, "--json")
+    done = run(lab, "crawl", "--resume", "state", *flags, code=3 if expected else 0)
     assert warnings(json.loads(done.stdout)) == expected
 
 
@@ -89,8 +89,8 @@ def test_a_stopped_crawl_is_not_judged(lab):
 
 def test_ten_thousand_patterns_give_one_warning_of_each_code(lab):
     (lab.directory / "patterns").write_text("".join(f"^/section{n}/\n" for n in range(10_000)))
-    _, summary = crawl(lab, manual(lab), "--include-from", "patterns")
-    assert sorted(one["code"] for one in summary["warnings"]) == ["include_unmatchable", "include_unmatched"]
+    _, summary = crawl(lab, manual(lab), "--include-from", "patterns", code=3)
+    assert sorted(one["code"] for one in summary["warnings"]) == ["include_unmatched", "pattern_unmatched"]
 
 
 def test_dropping_the_parameter_that_selects_the_page_warns(lab):
@@ -167,12 +167,12 @@ def test_counts_are_exact_after_a_kill(lab):
     assert counts(summary) == {("exclude", "/skip/"): (40, 40), ("drop_param", "ref"): (39, 0)}
 
 
-def test_counts_add_up_over_three_shards_and_strict_applies_to_a_job(lab):
+def test_counts_add_up_over_three_shards_and_a_loss_sets_a_jobs_exit_code(lab):
     fleet, sites = jobs.Fleet(lab, size=1, shards=3), [chain(lab, f"127.0.3.{n}") for n in range(1, 7)]
     seeds = [site.url + "/0" for site in sites]
     summary = jobs.summary(fleet.submit(*seeds, *RULES, "--json"))
     assert counts(summary) == {("exclude", "/skip/"): (240, 240), ("drop_param", "ref"): (234, 0)}
-    summary = jobs.summary(fleet.submit(*seeds, "--include", "/none/", "--json", "--strict"), 3)
+    summary = jobs.summary(fleet.submit(*seeds, "--include", "/none/", "--json"), 3)
     assert warnings(summary) == {"include_unmatched": 12}
 
 

@@ -90,7 +90,7 @@ class Pipelines:
                     self._output.warn(CrawlWarning("spider_item_not_returned", _NONE, _NONE_REMEDY, name))
             if item is not None:
                 if item is not written:
-                    self._output.warn(CrawlWarning("spider_item_replaced", _OTHER, _NONE_REMEDY, name))
+                    self._output.warn(CrawlWarning("spider_item_not_returned", _OTHER, _NONE_REMEDY, name))
                 text = item_text(written, self._exported, self._output.warn)
                 self._output.add_item(text)
                 if journal and FEEDS in journal.receivers:

@@ -13,8 +13,9 @@ extension CrawlWarning {
 
     static func paginationStalled(after pages: Int) -> CrawlWarning {
         CrawlWarning(
-            "pagination_stalled",
-            cause: "pagination stopped after \(pages) consecutive pages with nothing new")
+            "pagination_failed",
+            cause: "pagination stopped after \(pages) consecutive pages with nothing new",
+            remedy: "check the step's selectors; set `paginate.max` to continue past such pages")
     }
 
     static func paginationOverlap(count: Int) -> CrawlWarning {
@@ -27,7 +28,9 @@ extension CrawlWarning {
 
     static func paginationWithoutURL(_ found: String) -> CrawlWarning {
         CrawlWarning(
-            "pagination_no_url",
-            cause: "pagination ended because its selector matched but gave no URL: \(found.debugDescription)")
+            "pagination_failed",
+            cause: "pagination ended because its selector matched but gave no URL: \(found.debugDescription)",
+            remedy: "select the link or submit button itself, or use the page parameter that the script"
+                + " sends")
     }
 }

@@ -7,6 +7,8 @@ package struct PatternList: WatchedList {
 
     let patterns: URLPatterns
     let hasLines: Bool
+    /// A pattern near the start that looks mistaken.
+    let suspect: String?
 
     package init(path: String) throws(BlockList.Failure) {
         let file = try BlockList.open(path, remedy: "restore it, or create it with a comment line")
@@ -33,6 +35,7 @@ package struct PatternList: WatchedList {
         if let problem { throw BlockList.Failure(description: problem) }
         patterns = URLPatterns(found)
         self.hasLines = hasLines
+        suspect = found.prefix(100).map(\.description).first { URLPatternMistake($0) != nil }
     }
 
     var isEmpty: Bool { patterns.isEmpty }
@@ -47,13 +50,8 @@ package struct PatternList: WatchedList {
         do throws(ExtractionError) {
             return try TextPattern(text)
         } catch {
-            var problem: String = "\(error)"
-            if case .selector(_, let offset, let reason) = error {
-                problem = "the regular expression \"\(text.prefix(200))\" is invalid at character"
-                problem += " \(offset + 1): \(reason)"
-                if text.hasPrefix("*") { problem += "; for any text, write .* in place of *" }
-            }
-            throw BlockList.Failure(description: HumanText.printable(problem))
+            let problem: String = URLPatternMistake.fault(of: text) ?? "\(error)"
+            throw BlockList.Failure(description: HumanText.printable(problem, charactersMax: 2_000))
         }
     }
 }

@@ -21,7 +21,7 @@ final class URLFilter: Sendable {
     final class Patterns: Sendable {
         let include: [URLPatterns]
         let exclude: [URLPatterns]
-        /// About the include patterns that no URL can match.
+        /// About the patterns that no URL can match.
         let warning: CrawlWarning?
 
         /// Nil without any.
@@ -29,7 +29,7 @@ final class URLFilter: Sendable {
             self.include = include.filter { !$0.isEmpty }
             self.exclude = exclude.filter { !$0.isEmpty }
             if self.include.isEmpty, self.exclude.isEmpty { return nil }
-            warning = .unmatchable(includes: include.flatMap(\.patterns))
+            warning = .unmatchable((include + exclude).flatMap(\.patterns))
         }
 
         /// - Parameter spelling: Another spelling of the URL. A pattern may match either.
@@ -80,6 +80,19 @@ final class URLFilter: Sendable {
 
     var lists: [WatchedLists<PatternList>] { [includeLists, excludeLists].compactMap(\.self) }
 
+    /// The patterns in force that come from no file.
+    var includeTexts: [String] { jobPatterns?.source.include ?? include.patterns.map(\.description) }
+    var excludeTexts: [String] { jobPatterns?.source.exclude ?? exclude.patterns.map(\.description) }
+
+    /// The files that are in force, and that the run began with.
+    var includeFiles: [(path: String, list: PatternList)] { files(of: includeLists) }
+    var excludeFiles: [(path: String, list: PatternList)] { files(of: excludeLists) }
+
+    private func files(of lists: WatchedLists<PatternList>?) -> [(path: String, list: PatternList)] {
+        let replaced: [String] = jobPatterns?.replacedPaths ?? []
+        return lists?.latest.filter { !replaced.contains($0.path) } ?? []
+    }
+
     /// It grows with each change of a file.
     var version: Int { (includeLists?.version ?? 0) + (excludeLists?.version ?? 0) }
 
@@ -124,10 +137,14 @@ final class URLFilter: Sendable {
 }
 
 extension CrawlWarning {
-    /// Nil if each of the include patterns can match a URL.
-    package static func unmatchable(includes: [TextPattern]) -> CrawlWarning? {
-        let wrong: [TextPattern] = includes.filter { !$0.mayMatchURL }
-        guard let first = wrong.first else { return nil }
-        return CrawlWarning("include_unmatchable", count: wrong.count, example: first.description)
+    /// Nil if each of the patterns can match a URL, or is meant for another scheme.
+    package static func unmatchable(_ patterns: [TextPattern]) -> CrawlWarning? {
+        let wrong: [TextPattern] = patterns.filter {
+            !$0.mayMatchURL && !URLPatternMistake.isForOtherScheme($0.description)
+        }
+        guard let first = wrong.first?.description else { return nil }
+        return CrawlWarning(
+            "pattern_unmatched", count: wrong.count, example: first, cause: "no URL can match these patterns",
+            remedy: URLPatternMistake(first)?.advice(flag: nil))
     }
 }

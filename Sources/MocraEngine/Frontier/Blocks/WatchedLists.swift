@@ -79,6 +79,9 @@ final class WatchedLists<List: WatchedList>: Sendable {
         files.withLock { $0.filter { !paths.contains($0.path) }.flatMap { [$0.list] + $0.held } }
     }
 
+    /// What each file had when it was last read.
+    var latest: [(path: String, list: List)] { files.withLock { $0.map { ($0.path, $0.list) } } }
+
     /// The files that have entries in force.
     var filledPaths: [String] {
         files.withLock { $0.filter { !$0.list.isEmpty || !$0.held.isEmpty }.map(\.path) }

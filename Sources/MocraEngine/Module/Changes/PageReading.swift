@@ -124,11 +124,7 @@ struct PageReading: Sendable {
         let isEmpty = response.withBody { body in
             unsafe body.withUnsafeBytes { bytes in unsafe bytes.allSatisfy(ASCII.isWhitespace) }
         }
-        if BotChallenge.isShown(by: response) {
-            problem = .errorMessage
-        } else if isEmpty, !response.isBodySkipped {
-            problem = .emptyBody
-        }
+        if isEmpty, !response.isBodySkipped { problem = .emptyBody }
     }
 
     /// Whether an API's response has an error and no data, as GraphQL sends it with status 200.

@@ -29,7 +29,7 @@ package struct ScrapedContent: Sendable {
     private static let gapCode: String = "document_incomplete"
     /// These are about a page's links or about the machine, and say nothing about its content.
     private static let otherCodes: Set<String> = [
-        "browser_protection", "pattern_limit", "seed_links_refused", "session_ids",
+        "browser_protection", "links_refused", "pattern_limit", "session_ids",
     ]
 
     package let content: PageContent

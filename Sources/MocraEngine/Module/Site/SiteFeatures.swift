@@ -60,6 +60,8 @@ package final class SiteFeatures: Sendable {
                 of: response, tracksChanges: comparison != nil, &output)
             if writesLinks, response.isHTML { fields.outlinks = Outlinks(of: response, &output) }
         }
+        output.fileHash = fields.file?.hash
+        output.contentHash = fields.content?.hash
         fields.language = languages.map { response.language(by: $0) }
         if let comparison, fields.file == nil {
             let converted = fields.content?.failure == nil ? fields.content?.content.body : nil

@@ -87,7 +87,7 @@ final class OutputRecords: Sendable {
         }
         let restarted = restartedOutputs.map {
             CrawlWarning(
-                CrawlWarning.outputRestartedCode, subject: SinkNames.subject(of: $0),
+                CrawlWarning.outputMovedCode, subject: SinkNames.subject(of: $0),
                 cause:
                     "its file was moved away or has lost rows, so it starts again without the earlier items")
         }
@@ -124,7 +124,6 @@ final class OutputRecords: Sendable {
 
 extension CrawlWarning {
     static let outputIncompleteCode: String = "output_incomplete"
-    package static let outputRestartedCode: String = "output_restarted"
     fileprivate static let otherOutputsRemedy: String =
         "read it together with the other outputs, or crawl again with all of them"
 

@@ -12,7 +12,7 @@ package struct FailedURLs {
 
     /// The warnings about URLs that a retry fetches again.
     private static let warningCodes: [String] = [
-        "hosts_abandoned", "robots_unavailable", "unconfirmed_failures",
+        "hosts_abandoned", "robots_unavailable", CrawlWarning.standInCode, "unconfirmed_failures",
     ]
 
     let frontier: FrontierStore
@@ -74,6 +74,9 @@ package struct FailedURLs {
             for warning in frontier.counts.counters.warnings.remove(code: code) {
                 batch.delete(.meta, WarningRow.key(warning) + suffix)
             }
+        }
+        if let pages = frontier.counts.counters.rules.remove(.retryablePages) {
+            batch.delete(.meta, RuleRow.key(pages) + suffix)
         }
     }
 

@@ -30,6 +30,7 @@ final class FeatureContext: Sendable {
     var retries: RunRetries { context.retries }
     var outputs: RunOutputs { context.outputs }
     var marks: RunMarks { context.telemetry.marks }
+    var selectors: SelectorWatch { context.telemetry.selectorWatch }
     var shard: ShardParts { context.shard }
     var isShard: Bool { context.lifeCycle.isReplicated }
     /// False for a shard that only delivers its items.

@@ -34,6 +34,8 @@ final class Attempt: @unchecked Sendable {
     var decision: ResponseClassifier.Step = .parse
     /// Whether the step reads more than the server's response, so that a 304 says nothing about its output.
     var isBodyReplaced: Bool = false
+    /// Set if the site has sent another page in place of the requested one.
+    var standIn: StandIn?
 
     // MARK: Result
 

@@ -48,7 +48,10 @@ final class Pipeline {
             switch stage.inspect(response, attempt) {
             case .next: break
             case .end(let verdict): return verdict
-            case .wait: if let verdict = await stage.wait(with: &response, attempt) { return verdict }
+            case .wait:
+                if let verdict = await stage.wait(with: &response, attempt) { return verdict }
+                // The later stages are for pages that succeed.
+                if response.failure != nil { return nil }
             }
         }
         return nil

@@ -49,12 +49,9 @@ final class ListWatch: Sendable {
             progress.counters.warnings.add(
                 CrawlWarning("block_rules_skipped", cause: skipped.joined(separator: "; ")))
         }
-        let failures =
-            (plan.blockLists?.failures ?? []).map { ("block_list_unreadable", $0) }
-            + plan.filter.lists.flatMap(\.failures).map { ("pattern_list_unreadable", $0) }
-        for (code, failure) in failures {
+        for failure in (plan.blockLists?.failures ?? []) + plan.filter.lists.flatMap(\.failures) {
             progress.counters.warnings.add(
-                CrawlWarning(code, cause: "\(failure); the list's earlier entries still apply"))
+                CrawlWarning("list_unreadable", cause: "\(failure); the list's earlier entries still apply"))
         }
         for path in FilledLists(plan).blankPaths {
             progress.counters.warnings.add(

@@ -29,9 +29,6 @@ final class PageValueStage: Feature, ResponseStage {
             keep(verdict, .mirror(mirror, of: original), attempt)
         }
         guard context.modules[attempt.module].followsAllLinks else { return .next }
-        if attempt.page.isStart, response.robots.nofollow, response.scan.links.count > 0 {
-            attempt.gaps.add(.seedForbidsLinks(attempt.url))
-        }
         let (url, summary) = (attempt.url, response.scan.summary)
         let signature = (summary.title ?? "")[...].stableHash &+ UInt64(response.bodyBytes)
         let namesOtherURL = summary.canonical.map { !$0.hasSuffix(url.requestTarget) } ?? false
@@ -81,10 +78,6 @@ extension CompiledModule {
 }
 
 extension CrawlWarning {
-    fileprivate static func seedForbidsLinks(_ url: WebURL) -> CrawlWarning {
-        CrawlWarning("seed_nofollow", example: url.href)
-    }
-
     fileprivate static func mirror(_ name: String, of original: String) -> CrawlWarning {
         CrawlWarning(
             "mirror", subject: name,

@@ -63,6 +63,7 @@ struct HistoryOpening {
         }
         let isResumed = own?.stamp == lastStamp
         if !isResumed {
+            if lastStamp != 0 { context.marks.insert(RunMarks.laterPass) }
             header.beginPass(at: WallClockInstant.now().milliseconds)
             own = PassRow(prefix: keys.prefix, stamp: header.stamp, wasOvertaken: own != nil)
             if options.lease != nil, !context.isShard,

@@ -26,6 +26,9 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
         if response.parent == nil, call.parses, !output.hasRequests, output.dispatches.isEmpty {
             suggestSitemap(&output, for: response, call)
         }
+        if response.parent == nil, call.parses, forbidsLinks(response, call) {
+            output.warn(CrawlWarning("seed_nofollow", example: response.url.href))
+        }
         let usesCookies = context.sessions.cookies?.isUsed[module] == true
         if !usesCookies { review.removeSessionIDs(&output, of: response) }
         let hasData = !modules[module].listsPages && !(output.items.isEmpty && output.dispatches.isEmpty)
@@ -40,6 +43,12 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
         else { return }
         context.redirects.followSeed(
             response.redirectChain.first ?? response.url, to: refresh.url, on: response.url, module: module)
+    }
+
+    /// Whether a seed's directive keeps a site crawl from the links that it would follow.
+    private func forbidsLinks(_ seed: borrowing Response, _ call: StepCall) -> Bool {
+        modules[call.module].isSiteCrawl && call.node == 0 && context.limits.frontier.maxDepth != 0
+            && !context.plan.isStanding && seed.isHTML && seed.robots.nofollow && seed.scan.links.count > 0
     }
 
     /// A module or a spider has followed nothing on a seed that lists URLs.
@@ -60,7 +69,7 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
         var gap: CrawlWarning?
         switch verdict {
         case .commit where attempt.record.error != nil && attempt.next == nil:
-            guard !isRetriedByStep(attempt) else { break }
+            guard !attempt.isRetriedByStep(depthMax: context.limits.frontier.maxDepth) else { break }
             gap = self.gap(of: attempt, attempt.record, isRecorded: !attempt.output.items.isEmpty)
         case .deadLetter(let kind, let message):
             var record = attempt.record
@@ -70,17 +79,6 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
         }
         if let gap { attempt.gaps.add(gap) }
         return verdict
-    }
-
-    /// Whether the step has queued the failed request again, as Scrapy's retry middleware does. The last
-    /// attempt then reports the gap.
-    private func isRetriedByStep(_ attempt: Attempt) -> Bool {
-        // The depth limit would refuse the new request.
-        guard attempt.entry.depth < context.limits.frontier.maxDepth ?? .max else { return false }
-        let failed = attempt.entry.payload.request
-        return attempt.output.listedRequests.contains {
-            $0.dontFilter && $0.url == failed.url && $0.method == failed.method && $0.body == failed.body
-        }
     }
 
     /// The gap that a failed sitemap or page leaves.
@@ -105,5 +103,18 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
             !isMissing || request.has(.search) || (request.work?.salt ?? 0) != 0 || !request.isSafe
         else { return nil }
         return .pagesFailed(request.url, kind)
+    }
+}
+
+extension Attempt {
+    /// Whether the step has queued the failed request again, as Scrapy's retry middleware does. The last
+    /// attempt then reports the gap.
+    func isRetriedByStep(depthMax: Int?) -> Bool {
+        // The depth limit would refuse the new request.
+        guard entry.depth < depthMax ?? .max else { return false }
+        let failed = entry.payload.request
+        return output.listedRequests.contains {
+            $0.dontFilter && $0.url == failed.url && $0.method == failed.method && $0.body == failed.body
+        }
     }
 }

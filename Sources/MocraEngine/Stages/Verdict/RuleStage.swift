@@ -15,7 +15,6 @@ final class RuleStage: Feature, VerdictStage {
     private let budgets: String
     /// The sitemaps that are counted as listed, and whether they have ended.
     private let sitemaps: Mutex<[URLFingerprint: Bool]> = Mutex([:])
-    private let hasIncludedPage: Atomic<Bool> = Atomic(false)
 
     init?(_ context: FeatureContext) {
         guard !context.plan.isStanding else { return nil }
@@ -47,7 +46,6 @@ final class RuleStage: Feature, VerdictStage {
         case .filter(.filter): countExclusion(of: attempt)
         case .filter(.budget) where !budgets.isEmpty:
             attempt.ruleCounts.append(RuleCount(kind: .limit, rule: budgets, example: attempt.url.href))
-        case .commit where attempt.entry.depth > 0: noteInclusion(of: attempt)
         case .commit, .filter, .deadLetter: break
         }
         guard attempt.entry.depth == 0 || attempt.page.nodeIndex != 0 else { return verdict }
@@ -63,11 +61,7 @@ final class RuleStage: Feature, VerdictStage {
     }
 
     func report(to progress: inout RunProgress) {
-        let settings = context.plan.configuration.frontier
-        let changed: JobPatterns.Source? = rules.filter.jobPatterns?.source
-        let include = (changed?.include ?? settings.include).map { RuleCount(kind: .include, rule: $0) }
-        let exclude = (changed?.exclude ?? settings.exclude).map { RuleCount(kind: .exclude, rule: $0) }
-        progress.counters.rules.add(contentsOf: include + exclude + declared)
+        progress.counters.rules.add(contentsOf: declared)
         if context.plan.movedCrawl != nil { progress.counters.rules.add(.uncounted) }
         guard !budgets.isEmpty else { return }
         let refused: Int = progress.skips[.budget] ?? 0
@@ -83,16 +77,6 @@ final class RuleStage: Feature, VerdictStage {
             RuleCount(
                 kind: match.exclude == nil ? .include : .exclude, rule: match.exclude ?? "",
                 matched: match.exclude == nil ? 0 : 1, refused: 1, example: href))
-    }
-
-    /// A URL that was queued under earlier patterns has counted for none of the present ones.
-    private func noteInclusion(of attempt: Attempt) {
-        guard !hasIncludedPage.load(ordering: .relaxed), let patterns = rules.filter.current,
-            !patterns.include.isEmpty, attempt.page.nodeIndex == 0, case let href = attempt.url.href,
-            patterns.match(href.utf8.span).include != nil
-        else { return }
-        hasIncludedPage.store(true, ordering: .relaxed)
-        attempt.ruleCounts.append(RuleCount(.includedPage))
     }
 
     private func countSeed(_ verdict: Verdict, _ attempt: Attempt) {

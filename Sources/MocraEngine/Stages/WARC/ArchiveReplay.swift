@@ -360,7 +360,7 @@ public struct ArchiveReplay: Sendable {
         of answer: ArchivedAnswers.Answer, _ url: WebURL, _ stored: OwnedAnswer, _ summary: inout Summary
     ) async throws(OutputFailure) -> ItemBatch {
         let facts = answer.facts ?? ArchivedFacts()
-        let turn: ArchivedFacts.Turn = answer.facts?.turn ?? (200..<300 ~= stored.status ? .parse : .status)
+        var turn: ArchivedFacts.Turn = answer.facts?.turn ?? (200..<300 ~= stored.status ? .parse : .status)
         let own = facts.module == module.name ? module.nodeIndex(NodeKey(stringLiteral: facts.node)) : nil
         let nodeIndex = own ?? othersNode
         let node = module.nodes[nodeIndex]
@@ -382,6 +382,11 @@ public struct ArchiveReplay: Sendable {
             fetchedAt: fetchedAt, robotsPolicy: policy(answer.crawl))
         response.failure = facts.failure
         response.expectsTree = turn == .parse && node.readsTree
+        if turn == .parse, module.listsPages, let standIn = StandIn(response) {
+            response.failure = standIn.failure
+            turn = .status
+            if let warning = standIn.warning(for: url) { summary.warningTable.add(warning) }
+        }
         let context = ParseContext(
             run: run, module: module.name, node: node.key, depth: facts.depth, parent: pending.parent,
             redirectChain: pending.redirectChain, at: fetchedAt, fetchMs: facts.fetchMs, moduleCache: cache)

@@ -48,7 +48,7 @@ extension CrawlWarning {
     }
 
     static func listEmptied(_ url: WebURL) -> CrawlWarning {
-        CrawlWarning("list_emptied", subject: String(url.host), example: url.href)
+        pageSuspect(url, cause: "a list without items")
     }
 
     static func removalsPostponed(_ count: Int, host: String, example: String) -> CrawlWarning {

@@ -1,0 +1,63 @@
+import MocraFastPath
+
+/// Recognizes the response of a service that keeps robots from a site. It says nothing about the URL.
+enum BotChallenge {
+    /// Header fields that such services set only when they intervene.
+    private static let marks = [
+        "cf-mitigated", "x-vercel-mitigated", "x-amzn-waf-action", "sg-captcha", "cf-chl-bypass",
+    ]
+    /// Headers that such services also set on the site's own responses, so they count only on a refusal.
+    private static let refusalMarks = ["x-datadome", "x-dd-b", "x-iinfo", "x-sucuri-block", "x-kpsdk-ct"]
+    private static let refusingServers = ["akamaighost", "ddos-guard"]
+    /// LinkedIn's status for robots.
+    private static let deniedStatus = 999
+
+    private static let titles: [UInt64] = [
+        "Just a moment", "One moment, please", "Attention Required! | Cloudflare", "Checking your browser",
+        "Making sure you're not a bot!", "Pardon Our Interruption", "Are you a robot?", "Robot Check",
+        "Bot Verification", "Human Verification", "Verify you are human", "Client Challenge",
+        "Access to this page has been denied", "DDoS-Guard", "Vercel Security Checkpoint",
+        "Radware Bot Manager Captcha", "Radware Captcha Page",
+    ].map { PageOpening(title: $0).title }
+    /// Elements that only their pages have. The scripts that they add to a site's own pages are not here.
+    private static let elements: String = """
+        script#anubis_challenge, script[src*="/.within.website/x/cmd/anubis/"], #px-captcha, \
+        iframe[src*="_Incapsula_Resource"], form[action*="__cf_chl_"], form[action*="/validateCaptcha"], \
+        iframe[src*="/_sec/cp_challenge"], link[href*="/_fs-ch-"]
+        """
+    private static let scriptMarks: [String] = ["_cf_chl_opt", "sucuri_cloudproxy_js", "/_sec/verify"]
+    /// A page with more visible bytes or more links has content of its own.
+    private static let textBytesMax: Int = 2_000
+    private static let linksMax: Int = 10
+
+    static func isShown(by response: borrowing Response) -> Bool {
+        isShown(by: response, PageOpening(response))
+    }
+
+    static func isShown(by response: borrowing Response, _ opening: PageOpening) -> Bool {
+        if hasMarkedHead(response) { return true }
+        let hasTitle: Bool = titles.contains(opening.title)
+        guard hasTitle || opening.hasChallengeName, response.isHTML,
+            let stub = StubPage(response, textBytesMax: textBytesMax)
+        else { return false }
+        let document = response.document
+        guard document.css("a[href]").count <= linksMax else { return false }
+        if !document.css(elements).isEmpty { return true }
+        if document.css("script").texts.contains(where: { scriptMarks.contains(where: $0.contains) }) {
+            return true
+        }
+        guard document.css("article").isEmpty else { return false }
+        if hasTitle { return stub.hasScript || stub.hasRefresh || !document.css("form, iframe").isEmpty }
+        // Imperva's first response has nothing but the script that it also adds to real pages.
+        return stub.isBlank && document.css("script").count == 1
+            && !document.css(#"script[src*="_Incapsula_Resource"]"#).isEmpty
+    }
+
+    private static func hasMarkedHead(_ response: borrowing Response) -> Bool {
+        if response.status == deniedStatus { return true }
+        for name in marks where response.header(name) != nil { return true }
+        guard response.status == 403 else { return false }
+        for name in refusalMarks where response.header(name) != nil { return true }
+        return refusingServers.contains(response.header("server")?.lowercased() ?? "")
+    }
+}

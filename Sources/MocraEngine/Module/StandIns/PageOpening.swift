@@ -1,0 +1,106 @@
+import Glibc
+import MocraFastPath
+
+/// What the first bytes of a body suggest. It spares nearly all pages a closer look for a stand-in.
+///
+/// Complexity: two calls of `memchr` for each underscore and each tag before the title, in a bounded prefix.
+struct PageOpening {
+    private static let bytesMax: Int = 16 << 10
+    private static let titleBytesMax: Int = 64
+    private static let startLettersMax: Int = 17
+
+    /// Hashes of the title's ASCII letters, and of the first few. Case and character references do not count.
+    private(set) var title: UInt64 = 0
+    private(set) var titleStart: UInt64 = 0
+    /// Whether it has a name from the markup of a bot check.
+    private(set) var hasChallengeName: Bool = false
+
+    init(_ response: borrowing Response) {
+        self = response.withBody { body in
+            unsafe body.withUnsafeBytes { unsafe PageOpening($0.bindMemory(to: UInt8.self).span) }
+        }
+    }
+
+    /// The opening of a page that has only this title.
+    init(title: String) {
+        let bytes: [UInt8] = Array(title.utf8)
+        readTitle(bytes.span, from: 0)
+    }
+
+    init(_ whole: Span<UInt8>) {
+        let body = whole.extracting(first: Self.bytesMax)
+        var index: Int = Self.next("<", in: body, from: 0)
+        while index < body.count, !body.hasPrefix(ignoringCase: "<title", at: index) {
+            index = Self.next("<", in: body, from: index + 1)
+        }
+        guard index < body.count || body.hasMarkupStart else { return }
+        readTitle(body, from: Self.next(">", in: body, from: index) + 1)
+        index = Self.next("_", in: body, from: 0)
+        while index < body.count, !Self.isChallengeName(body, at: index + 1) {
+            index = Self.next("_", in: body, from: index + 1)
+        }
+        hasChallengeName = index < body.count
+    }
+
+    private mutating func readTitle(_ body: Span<UInt8>, from start: Int) {
+        var letterCount: Int = 0
+        var isInReference: Bool = false
+        for index in min(start, body.count)..<min(start + Self.titleBytesMax, body.count) {
+            let byte: UInt8 = body[index]
+            if byte == UInt8(ascii: "<") { return }
+            if byte == UInt8(ascii: "&") { isInReference = true }
+            if byte == UInt8(ascii: ";") || byte == UInt8(ascii: " ") { isInReference = false }
+            guard !isInReference, UInt8(ascii: "a")...UInt8(ascii: "z") ~= byte | 0x20 else { continue }
+            title = (title ^ UInt64(byte | 0x20)) &* 0x100_0000_01B3
+            letterCount += 1
+            if letterCount <= Self.startLettersMax { titleStart = title }
+        }
+    }
+
+    /// The services' names all have an underscore, which is rare enough to search for. This checks the rest.
+    private static func isChallengeName(_ body: Span<UInt8>, at index: Int) -> Bool {
+        guard index < body.count else { return false }
+        func has(_ rest: StaticString) -> Bool { body.hasPrefix(ignoringCase: rest, at: index) }
+        switch body[index] {
+        case UInt8(ascii: "c"): return has("challenge") || has("cf_chl") || has("cloudproxy_js")
+        case UInt8(ascii: "I"): return has("incapsula_resource")
+        case UInt8(ascii: "f"): return has("fs-ch-")
+        case UInt8(ascii: "p"): return has("pxappid") || has("page/validatecaptcha")
+        case UInt8(ascii: "s"): return has("sec/")
+        default: return false
+        }
+    }
+
+    /// The position of an ASCII character, or the end of the body.
+    private static func next(_ character: Unicode.Scalar, in body: Span<UInt8>, from start: Int) -> Int {
+        guard start < body.count else { return body.count }
+        return unsafe body.withUnsafeBytes { bytes in
+            guard let base = bytes.baseAddress,
+                let found = unsafe memchr(base + start, Int32(character.value), bytes.count - start)
+            else { return bytes.count }
+            return unsafe UnsafeRawPointer(found) - base
+        }
+    }
+}
+
+extension Span<UInt8> {
+    /// Whether a tag comes first, which spares JSON and media the search.
+    fileprivate var hasMarkupStart: Bool {
+        for index in indices where !ASCII.isWhitespace(self[index]) {
+            return self[index] == UInt8(ascii: "<")
+        }
+        return false
+    }
+}
+
+extension StubPage {
+    init?(_ response: borrowing Response, textBytesMax: Int) {
+        let page: StubPage? = response.withBody { body in
+            unsafe body.withUnsafeBytes {
+                unsafe StubPage($0.bindMemory(to: UInt8.self).span, textBytesMax: textBytesMax)
+            }
+        }
+        guard let page else { return nil }
+        self = page
+    }
+}

@@ -1,0 +1,110 @@
+import MocraFastPath
+
+/// A page that a site has sent in place of the requested one.
+enum StandIn: Sendable {
+    case botCheck
+    case consentWall
+    case loginPage
+
+    private static let consentTitles: [UInt64] = ["Before you continue", "DPG Media Privacy Gate"].map {
+        PageOpening(title: $0).titleStart
+    }
+    private static let consentWords: [String] = [
+        "consent", "cookiewall", "cookie-wall", "cookie_wall", "privacy-gate", "privacygate", "zustimmung",
+    ]
+    /// A page with more visible bytes may be an article with a cookie banner.
+    private static let consentBytesMax: Int = 3_000
+
+    /// Nil for the requested page. Only a bot check is recognized under an error status.
+    init?(_ response: borrowing Response) {
+        let opening = PageOpening(response)
+        if BotChallenge.isShown(by: response, opening) {
+            self = .botCheck
+        } else if !response.isSuccess {
+            return nil
+        } else if Self.isConsentWall(response, opening) {
+            self = .consentWall
+        } else if Self.isLoginPage(response) {
+            self = .loginPage
+        } else {
+            return nil
+        }
+    }
+
+    private var name: String {
+        switch self {
+        case .botCheck: "a bot check"
+        case .consentWall: "a consent form"
+        case .loginPage: "its login form"
+        }
+    }
+
+    var failure: FetchFailure {
+        FetchFailure(
+            kind: .standIn, message: "the site sent \(name) in place of the page", isRetryable: false)
+    }
+
+    /// Nil for a login page, since an anonymous crawl is not meant to see what lies behind it.
+    func warning(for url: WebURL) -> CrawlWarning? {
+        guard self != .loginPage else { return nil }
+        return CrawlWarning(
+            CrawlWarning.standInCode, subject: String(url.host), example: url.href,
+            cause: "the site sent \(name) in place of these pages",
+            remedy: self == .botCheck
+                ? "mocra solves none: ask the site's owner for access, or try a longer --delay"
+                : "answer it in a browser, and pass its cookies with --cookie-file")
+    }
+
+    private static func isConsentWall(_ response: borrowing Response, _ opening: PageOpening) -> Bool {
+        var textBytesMax: Int = consentBytesMax
+        if let source = response.redirectChain.first,
+            source.path != response.url.path || source.isElsewhere(response.url),
+            namesConsent(response.url), !namesConsent(source)
+        {
+            // The list of a form's partners can have any length.
+            if leadsBack(response.url, to: source) { textBytesMax = .max }
+        } else if !consentTitles.contains(opening.titleStart) {
+            return false
+        }
+        guard response.isHTML, let page = StubPage(response, textBytesMax: textBytesMax) else { return false }
+        if page.isBlank { return page.hasScript }
+        let document = response.document
+        return page.mentionsCookies && !document.css("form, button").isEmpty
+            && (textBytesMax == .max || document.css("article").isEmpty)
+    }
+
+    private static func isLoginPage(_ response: borrowing Response) -> Bool {
+        guard let source = response.redirectChain.first, case let url = response.url,
+            source.requestTarget != url.requestTarget || source.isElsewhere(url),
+            // Other pages of a site may link to the same URL, unless it says where to return.
+            response.parent == nil || url.query != nil,
+            LoginForm.isLoginURL(url) || leadsBack(url, to: source), !LoginForm.isLoginURL(source)
+        else { return false }
+        return LoginForm.passwordField(of: response) != nil
+    }
+
+    private static func namesConsent(_ url: WebURL) -> Bool {
+        let place: String = (url.host.prefix { $0 != "." } + url.path).lowercased()
+        return consentWords.contains(where: place.contains)
+    }
+
+    /// Whether a parameter of `url` has the address of the requested page.
+    private static func leadsBack(_ url: WebURL, to source: WebURL) -> Bool {
+        guard url.query != nil else { return false }
+        let wanted: Substring = source.path == "/" ? source.host : source.path
+        return url.queryParameters.contains {
+            $0.value.contains(wanted) || $0.value.formDecoded.contains(wanted)
+        }
+    }
+}
+
+extension WebURL {
+    /// Whether the hosts differ by more than `www.`.
+    func isElsewhere(_ other: WebURL) -> Bool {
+        host != other.host && host.trimmingPrefix("www.") != other.host.trimmingPrefix("www.")
+    }
+}
+
+extension CrawlWarning {
+    static let standInCode: String = "stand_in"
+}

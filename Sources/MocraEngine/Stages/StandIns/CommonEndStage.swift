@@ -1,0 +1,50 @@
+import MocraFastPath
+import Synchronization
+
+/// Warns when many inputs of a list, or many saved files, end at one URL or one body. That may be a stand-in
+/// that `StandIn` does not know, or a legitimate copy, so the rows stay as they are.
+final class CommonEndStage: Feature, VerdictStage {
+    private let modules: [CompiledModule]
+    private let ends: Mutex<CommonEndMachine> = Mutex(CommonEndMachine())
+
+    init?(_ context: FeatureContext) {
+        modules = context.modules
+        guard !context.plan.isStanding,
+            modules.contains(where: \.isList) || context.hasStep(where: { $0.saving != nil })
+        else { return nil }
+    }
+
+    func addStages(to pipeline: Pipeline) { pipeline.verdict.append(self) }
+
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        guard case .commit = verdict, attempt.decision == .parse, attempt.standIn == nil,
+            let (field, value) = end(of: attempt)
+        else { return verdict }
+        let source: WebURL = attempt.page.redirectChain.first ?? attempt.url
+        let count: Int = ends.withLock {
+            $0.add(input: source.fingerprint.low, endingAt: URLFingerprint(value.utf8.span).low)
+        }
+        guard count > 0 else { return verdict }
+        // It is no gap of the page, whose removed items a recrawl must still see.
+        let warning = CrawlWarning(
+            "same_result", subject: value, count: count, example: source.href,
+            cause:
+                "different URLs ended at this \(field), which may be a placeholder",
+            remedy: "look at the example; if it is one, drop the rows whose \(field) has this value")
+        attempt.services.count { $0.warn(warning) }
+        return verdict
+    }
+
+    /// The field of the row by which to find its copies, and that field's value.
+    private func end(of attempt: Attempt) -> (field: String, value: String)? {
+        if let hash = attempt.output.fileHash { return ("sha256", hash.description) }
+        guard attempt.rules?.reach == .listInput else { return nil }
+        let url: WebURL = attempt.url
+        let isMoved: Bool =
+            attempt.page.redirectChain.first.map { $0.path != url.path || $0.isElsewhere(url) } == true
+        // A query often differs for each input, and a body for each request.
+        if isMoved, url.query == nil { return ("url", url.href) }
+        if let hash = attempt.output.contentHash { return ("content_hash", hash.description) }
+        return isMoved ? ("url", url.href) : nil
+    }
+}

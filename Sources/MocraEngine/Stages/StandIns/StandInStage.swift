@@ -1,0 +1,110 @@
+import MocraFastPath
+
+/// Keeps a bot check, a consent wall or a login page from counting as the requested page.
+///
+/// The row of a site crawl or a list gets an error and no content. A module's step still parses the response,
+/// since it may submit the form. It follows rendering, and precedes the stages that read directives.
+final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
+    /// Recognizes a bot check that has an error status, and gets no further attempt.
+    private final class Refusals: ResponseStage {
+        private let stage: StandInStage
+
+        init(_ stage: StandInStage) { self.stage = stage }
+
+        func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+            guard case .status(let isDeadLetter) = attempt.decision, response.status >= 400,
+                stage.isWatched(attempt), BotChallenge.isShown(by: response)
+            else { return .next }
+            attempt.standIn = .botCheck
+            // A dead letter keeps the kind of its status, by which it is retried.
+            if !isDeadLetter, stage.modules[attempt.module].listsPages {
+                attempt.decision = .fail(StandIn.botCheck.failure, isDeadLetter: false)
+            }
+            return .next
+        }
+    }
+
+    private let modules: [CompiledModule]
+    /// By module. A link check reports bot checks as unverified links.
+    private let checksLinks: [Bool]
+
+    init(_ context: FeatureContext) {
+        modules = context.modules
+        checksLinks = modules.map { !$0.nodes.isEmpty && $0.checksLinks }
+    }
+
+    func addStages(to pipeline: Pipeline) {
+        pipeline.decision.append(Refusals(self))
+        pipeline.document.append(self)
+        // The other stages review the links that it adds.
+        pipeline.output.insert(self, at: 0)
+        pipeline.verdict.append(self)
+    }
+
+    /// The step for an item's file reports what it got in that item.
+    private func isWatched(_ attempt: Attempt) -> Bool {
+        !checksLinks[attempt.module] && attempt.rules?.reach != .itemFile
+    }
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        guard attempt.decision == .parse, isWatched(attempt), let standIn = StandIn(response) else {
+            return .next
+        }
+        guard !modules[attempt.module].listsPages else {
+            attempt.standIn = standIn
+            return .wait
+        }
+        // A module may be on its way to log in. `LoginStage` knows when it is not.
+        if standIn != .loginPage { attempt.standIn = standIn }
+        return .next
+    }
+
+    func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
+        guard let failure = attempt.standIn?.failure else { return nil }
+        attempt.decision = .fail(failure, isDeadLetter: false)
+        attempt.record = FetchRecord(failure, of: attempt.record)
+        response.failure = failure
+        attempt.services.count { $0.count(failure.kind) }
+        if attempt.page.isStart {
+            attempt.services.count { $0.alert(attempt.url, failure.kind, failure.message) }
+        }
+        return nil
+    }
+
+    func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
+        guard !call.parses, response.failure?.kind == .standIn else { return }
+        output.needsReview = false
+        // A login page belongs to the site, and may be the only way to its public pages.
+        if response.failure == StandIn.loginPage.failure, modules[call.module].isSiteCrawl, call.node == 0 {
+            output.followLinks(of: response)
+        }
+    }
+
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        guard let standIn = attempt.standIn else { return verdict }
+        let module = modules[attempt.module]
+        if case .commit = verdict, !module.listsPages {
+            if module.nodes[attempt.page.nodeIndex].type == ObjectIdentifier(DeclaredNode.self) {
+                attempt.output.replaceItems(with: ItemBatch())
+            }
+            // A recrawl then takes the page for a failed one, and keeps its items.
+            attempt.output.validators = nil
+            if Self.answers(attempt.output) {
+                attempt.standIn = nil
+                return verdict
+            }
+        }
+        guard let warning = standIn.warning(for: attempt.page.redirectChain.first ?? attempt.url) else {
+            return verdict
+        }
+        attempt.gaps.add(warning)
+        // The site may let a later attempt through.
+        attempt.record.isTransient = true
+        return verdict
+    }
+
+    /// Whether a step submits a form, or requests a page again.
+    private static func answers(_ output: NodeOutput) -> Bool {
+        output.listedRequests.contains { !$0.isSafe || $0.dontFilter }
+    }
+}
