@@ -9,7 +9,8 @@ public protocol Module: Sendable {
     /// Header fields for every request. A request's own fields override them.
     ///
     /// Credentials (`Authorization`, `Cookie`) are sent only to the origins of the first step's requests and
-    /// to `ModuleOptions.trustedOrigins`.
+    /// to `ModuleOptions.trustedOrigins`. Headers that may have a secret also reach those sites' other
+    /// origins, and the hosts that the scope names.
     var headers: [HeaderField] { get }
     /// The initial cookies of its session. They turn on `ModuleOptions.session` unless that is false.
     var cookies: [Cookie] { get }

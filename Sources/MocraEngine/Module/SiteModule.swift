@@ -32,7 +32,7 @@ public struct SiteModule: Module {
     /// - Parameters:
     ///   - starts: The seed URLs. They define the scope, as in `CrawlScope(seeds:)`.
     ///   - allowedHosts: More hosts in scope.
-    ///   - headers: Header fields for every request. Credentials go only to the seeds' origins.
+    ///   - headers: Header fields for every request. Other sites get only the harmless ones.
     ///   - sitemaps: Whether to also crawl the sitemaps that the seeds' robots.txt files name. A seed may
     ///     itself be a sitemap.
     ///   - fields: Extra fields to extract from each page.

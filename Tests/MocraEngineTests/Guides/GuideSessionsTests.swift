@@ -25,8 +25,7 @@ struct Forum: Spider {
             return try output.follow(page.form("#login", ["user": user, "password": password]))
         }
         for title in page.css("h1::text").texts { try output.emit(Thread(title: title)) }
-        // Following the logout link would end the session.
-        output.follow(page.links().filter { $0.url.path != "/logout" })
+        output.followLinks(of: page)
     }
 }
 

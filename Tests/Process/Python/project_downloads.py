@@ -411,7 +411,7 @@ def parse(self, response):
     done = under_mocra(lab, *names)
     found = {item["url"].split(":")[1][2:]: item["text"] for item in done.items}
     assert [found[host] for host in hosts] == ["secret", "None", "None"]
-    assert done.warnings == ["spider_header_withheld"], done.log
+    assert done.warnings == ["header_withheld"], done.log
     # With a start request over HTTPS, no other origin gets them over HTTP.
     with open(lab.directory / "lone.py", "a") as file:
         file.write("    start_urls = [SITE, SITE.replace('http://127.0.0.1', 'https://localhost')]\n")
