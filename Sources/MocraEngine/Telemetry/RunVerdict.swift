@@ -28,7 +28,9 @@ package struct RunVerdict {
         }
         let isHeldBack = summary.skips[.budget] ?? 0 > 0 || summary.ledger.queued > 0
         let links: CrawlWarning? = unmatchedIncludes ?? refusedSeedLinks ?? unreadSeeds ?? refusedPages
-        let others: [CrawlWarning?] = [missingItems, links, actionLinks, mergedLinks, isHeldBack ? unreadSitemaps : nil]
+        let others: [CrawlWarning?] = [
+            missingItems, links, actionLinks, mergedLinks, isHeldBack ? unreadSitemaps : nil,
+        ]
         // A single cause gets a single warning.
         let includes: [CrawlWarning] =
             rules[.include, ""].refused == 0 || unmatchedIncludes != nil ? [] : patterns.includeWarnings

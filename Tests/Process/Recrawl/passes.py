@@ -162,7 +162,8 @@ def test_a_lost_markdown_directory_is_named_until_it_is_filled(lab):
     site = articles(lab, a="ants", b="bees")
 
     def warns(*flags, code=0):
-        said = run(lab, "crawl", site.url, *FAST, "--changes", "--markdown-dir=pages", *flags, code=code).stderr
+        flags = ("--changes", "--markdown-dir=pages", *flags)
+        said = run(lab, "crawl", site.url, *FAST, *flags, code=code).stderr
         return "output_incomplete" in said and "--write-unchanged" in said
 
     assert [warns(), warns()] == [False, False]

@@ -4,7 +4,19 @@ import hashlib
 import json
 
 import pytest
-from Content.sites import FAST, Reply, Site, article, crawl, files_in, links, read_items, redirect, run, warnings
+from Content.sites import (
+    FAST,
+    Reply,
+    Site,
+    article,
+    crawl,
+    files_in,
+    links,
+    read_items,
+    redirect,
+    run,
+    warnings,
+)
 
 NOINDEX = '<meta name="robots" content="noindex,nofollow">'
 ANUBIS = f'<title>Oh</title>{NOINDEX}<script id="anubis_challenge">{{}}</script><a href="/why">Why?</a>'
