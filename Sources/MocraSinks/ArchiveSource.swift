@@ -3,28 +3,31 @@ internal import Glibc
 
 /// Where a replay reads one archive.
 package struct ArchiveSource: Sendable {
+    /// Writes the archive to a pipe. Blocks.
+    package typealias Producer = @Sendable (FileDescriptor) throws(RemoteFileError) -> Void
+
     /// How rows and messages name it.
     package let name: String
-    /// A local file or pipe, `-` for standard input, or the URL that an object was listed under.
+    /// A local file or pipe, or `-` for standard input. It is the name if there is a producer.
     package let path: String
-    private let key: String?
+    private let producer: Producer?
 
     package init(path: String, name: String? = nil) {
         self.name = name ?? path
         self.path = path
-        key = nil
+        producer = nil
     }
 
-    /// An object that is read while it downloads.
-    package init(url: String, key: String) {
-        name = RemoteFiles.place(of: url, key: key)
-        path = url
-        self.key = key
+    /// An archive that is read while it is downloaded or extracted.
+    package init(name: String, producer: @escaping Producer) {
+        self.name = name
+        path = name
+        self.producer = producer
     }
 
     /// Whether it can be read only once, and from its start.
     package var isStream: Bool {
-        guard key == nil, path != "-" else { return true }
+        guard producer == nil, path != "-" else { return true }
         var status = stat()
         return unsafe stat(path, &status) == 0 && [S_IFIFO, S_IFCHR].contains(status.st_mode & S_IFMT)
     }
@@ -32,7 +35,7 @@ package struct ArchiveSource: Sendable {
     /// Starts to read it.
     package func open() throws(WARCError) -> Input {
         if path == "-" { return Input(descriptor: STDIN_FILENO) }
-        guard let key, let store = RemoteFiles.store(for: path) else { return Input(descriptor: nil) }
+        guard let producer else { return Input(descriptor: nil) }
         var ends: [Int32] = [0, 0]
         guard unsafe pipe(&ends) == 0 else {
             throw .cannotRead(path: name, reason: JSONLinesFile.reason(errno))
@@ -40,12 +43,12 @@ package struct ArchiveSource: Sendable {
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
         let (failure, writeEnd) = (CallbackSlot<RemoteFileError>(), ends[1])
         let input = Input(descriptor: ends[0], failure: failure)
-        DispatchQueue(label: "mocra-download").async { [path] in
+        DispatchQueue(label: "mocra-download").async {
             guard let pipe = try? FileDescriptor(owning: writeEnd) else { return }
             // The reader finds the end of the pipe only after the failure is known.
             defer { withExtendedLifetime(pipe) {} }
             do throws(RemoteFileError) {
-                try store.stream(path, key: key, to: pipe)
+                try producer(pipe)
             } catch {
                 failure.callback = error
             }

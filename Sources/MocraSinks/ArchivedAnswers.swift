@@ -3,7 +3,7 @@ import MocraFastPath
 /// Iterates over a WARC file's responses, pairing each with its metadata record.
 package struct ArchivedAnswers: ~Copyable {
     package struct Answer: Sendable {
-        /// `response`, `revisit` or `resource`.
+        /// `response`, `revisit`, `resource`, or a `conversion` to text, as in a WET file.
         package var record: WARCRecord
         /// Nil in archives that mocra did not write.
         package var facts: ArchivedFacts?
@@ -12,6 +12,8 @@ package struct ArchivedAnswers: ~Copyable {
         package var place: Location
         /// As `WARCReader.Entry.length`.
         package var length: Int?
+        /// Whether the reader has kept only the start of its block.
+        package var isCut: Bool = false
     }
 
     package struct Location: Sendable, Hashable {
@@ -21,6 +23,11 @@ package struct ArchivedAnswers: ~Copyable {
         var index = 0
     }
 
+    /// How much of a record a replay keeps.
+    package static let blockBytesMax: Int = min(1 << 30, max(64 << 20, ResourcePlan.process.bodyBytes))
+    /// How many of a file's damaged sections are described.
+    private static let damageMax: Int = 1_000
+
     private let path: String
     private var reader: WARCReader
     private var crawl: [(name: String, value: String)] = []
@@ -29,7 +36,7 @@ package struct ArchivedAnswers: ~Copyable {
     private var lastPlace: Location?
     /// Set once the file is found to be truncated. Earlier records remain valid.
     package private(set) var truncation: WARCError?
-    /// The first ten damaged sections that were skipped, and the number of all of them.
+    /// The first damaged sections that were skipped, and the number of all of them.
     package private(set) var damage: [WARCError] = []
     package private(set) var damageCount = 0
     /// Whether it has read an intact record of any type.
@@ -51,13 +58,14 @@ package struct ArchivedAnswers: ~Copyable {
     package init(_ source: ArchiveSource, _ input: ArchiveSource.Input) throws(WARCError) {
         path = source.path
         reader = try WARCReader(
-            path: input.descriptor == nil ? source.path : source.name, readsAhead: true,
+            path: input.descriptor == nil ? source.path : source.name, blockBytesMax: Self.blockBytesMax,
+            readsAhead: true,
             stream: input.descriptor)
     }
 
     /// Reads a record again.
     static func record(at place: Location) throws(WARCError) -> WARCRecord? {
-        var answers = try ArchivedAnswers(path: place.path, from: place.offset, blockBytesMax: 1 << 30)
+        var answers = try ArchivedAnswers(path: place.path, from: place.offset, blockBytesMax: blockBytesMax)
         for _ in 0..<place.index { _ = try answers.next() }
         return try answers.next()?.record
     }
@@ -70,23 +78,27 @@ package struct ArchivedAnswers: ~Copyable {
             let record = entry.record
             hasRecords = true
             switch record.kind {
-            case .response, .revisit, .resource:
+            case .conversion where record.field("Content-Type")?.lowercased().hasPrefix("text/") != true:
+                break
+            case .response, .revisit, .resource, .conversion:
                 // Crawlers also store DNS lookups, logs and screenshots under these types.
-                guard record.url?.lowercased().hasPrefix("http") ?? (record.kind != .resource) else {
+                guard record.url?.lowercased().hasPrefix("http") ?? !record.isBare else {
                     continue
                 }
                 var place = Location(path: path, offset: entry.offset)
                 if let lastPlace, lastPlace.offset == place.offset { place.index = lastPlace.index + 1 }
                 lastPlace = place
                 let answer = waiting
-                waiting = Answer(record: record, crawl: crawl, place: place, length: entry.length)
+                waiting = Answer(
+                    record: record, crawl: crawl, place: place, length: entry.length, isCut: entry.isCut)
+                if entry.isCut { waiting?.record.fields.append(("WARC-Truncated", "length")) }
                 if let answer { return answer }
             case .metadata:
                 let id = waiting?.record.field("WARC-Record-ID")
                 guard let id, record.field("WARC-Concurrent-To") == id else { continue }
                 waiting?.facts = ArchivedFacts(WARCRecord.fields(ofBlock: record.block))
             case .warcinfo: crawl = WARCRecord.fields(ofBlock: record.block)
-            case .request, .conversion, .continuation, nil: break
+            case .request, .continuation, nil: break
             }
         }
         return waiting.take()
@@ -98,7 +110,7 @@ package struct ArchivedAnswers: ~Copyable {
             truncation = skipped
         } else if let skipped {
             damageCount += 1
-            if damage.count < 10 { damage.append(skipped) }
+            if damage.count < Self.damageMax { damage.append(skipped) }
         }
         return entry
     }

@@ -99,7 +99,7 @@ package struct ArchivedOriginals: Sendable {
     private mutating func add(_ record: WARCRecord, at place: ArchivedAnswers.Location) {
         let keys = Keys(of: record)
         var wanted = keys.all.filter { candidates[$0] != nil }
-        guard !wanted.isEmpty else { return }
+        guard !wanted.isEmpty, record.kind != .conversion else { return }
         let reference = record.kind == .revisit ? Reference(of: record) : nil
         let status = record.httpHead?.status
         let hasHead = status != nil && status != 304

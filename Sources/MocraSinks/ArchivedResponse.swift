@@ -3,18 +3,25 @@
 package import MocraFastPath
 
 extension WARCRecord {
-    /// The HTTP head at the start of the block. A `resource` record has none, and counts as status 200.
+    /// Whether its block is a body without an HTTP head.
+    var isBare: Bool { kind == .resource || kind == .conversion }
+
+    /// The HTTP head at the start of the block. A bare record counts as status 200.
     var httpHead: HTTPHead.Parsed? {
-        guard kind == .resource else { return HTTPHead.read(block) }
+        guard isBare else { return HTTPHead.read(block) }
         let type = field("Content-Type") ?? "application/octet-stream"
         return HTTPHead.Parsed(status: 200, fields: [(name: "Content-Type", value: type)], end: 0)
     }
 }
 
-/// What a `response`, `revisit` or `resource` record stands for.
+/// What a `response`, `revisit`, `resource` or `conversion` record stands for.
 package enum ArchivedResponse {
     case read(WebURL, OwnedAnswer)
     case unreadable(reason: String)
+
+    /// Where a decoded body is cut. Each core may be decoding one.
+    private static let decodedBytesMax: Int = max(
+        32 << 20, ArchivedAnswers.blockBytesMax / (2 * ResourcePlan.process.parsers))
 
     package init(_ record: WARCRecord, originals: ArchivedOriginals) throws(WARCError) {
         let original = record.kind == .revisit ? try originals.original(of: record) : .init(payload: record)
@@ -38,8 +45,14 @@ package enum ArchivedResponse {
         guard var head = payload.httpHead else {
             return .unreadable(reason: "the record has no HTTP response")
         }
-        guard let body = body(in: payload.block, after: head) else {
-            return .unreadable(reason: "the body is corrupt, or its content encoding is not supported")
+        let body: (bytes: [UInt8], isComplete: Bool)
+        do {
+            body = try Self.body(in: payload.block, after: head)
+        } catch {
+            return .unreadable(
+                reason: error == .bomb
+                    ? "the body expands beyond the decompression ratio"
+                    : "the body is corrupt, or its content encoding is not supported")
         }
         head = between?.httpHead ?? head
         if record.kind == .revisit, let own = record.httpHead, own.status != 304 { head = own }
@@ -53,9 +66,11 @@ package enum ArchivedResponse {
 
     /// Decodes the body. Some writers store it already decoded under the original headers, so the transfer
     /// and content codings may not apply.
-    private static func body(in block: [UInt8], after head: HTTPHead.Parsed) -> (
-        bytes: [UInt8], isComplete: Bool
-    )? {
+    private static func body(in block: [UInt8], after head: HTTPHead.Parsed) throws(ContentDecoding.Failure)
+        -> (
+            bytes: [UInt8], isComplete: Bool
+        )
+    {
         var body = (bytes: Array(block.dropFirst(head.end)), isComplete: true)
         if head.value("transfer-encoding")?.lowercased().contains("chunked") ?? false {
             body = HTTPHead.unchunked(body.bytes) ?? body
@@ -64,11 +79,13 @@ package enum ArchivedResponse {
         }
         guard let encoding = head.value("content-encoding"), !body.bytes.isEmpty else { return body }
         let stored = body.bytes
-        let decoded = ContentDecoding.decode(stored.span, encoding: encoding, bytesMax: 1 << 30)
-        if let decoded, decoded.isComplete { return (decoded.bytes, body.isComplete) }
+        let result = Result { () throws(ContentDecoding.Failure) in
+            try ContentDecoding.decode(stored.span, encoding: encoding, bytesMax: decodedBytesMax)
+        }
+        if case .success(let decoded) = result, decoded.isComplete { return (decoded.bytes, body.isComplete) }
         let isText = stored.prefix(512).allSatisfy { $0 >= 0x20 || 0x09...0x0D ~= $0 }
         let lacksMagic = encoding.lowercased() == "gzip" && stored[0] != 0x1F
         // Content-Length then describes the compressed body, which says nothing about this one.
-        return isText || lacksMagic ? (stored, true) : decoded
+        return isText || lacksMagic ? (stored, true) : try result.get()
     }
 }

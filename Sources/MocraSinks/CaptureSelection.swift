@@ -64,7 +64,8 @@ package struct CaptureSelection {
     }
 
     private static func isGood(_ record: WARCRecord) -> Bool {
-        guard let head = record.httpHead else { return record.kind == .revisit }
+        // A page's text is no substitute for the page.
+        guard record.kind != .conversion, let head = record.httpHead else { return record.kind == .revisit }
         let hasContent = 200..<300 ~= head.status && head.status != 206
         if record.kind == .revisit { return hasContent || head.status == 304 }
         return hasContent && head.end < record.block.count && record.field("WARC-Truncated") == nil

@@ -24,7 +24,8 @@ public enum WARCError: Error, Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// Reads the records of a WARC file from any writer: plain, gzipped per record, or gzipped as a whole.
+/// Reads the records of a WARC file from any writer: plain, or in gzip or zstd, per record or as a whole.
+/// A member is a gzip member, or the zstd frames up to one that ends with a record.
 ///
 /// Any input yields records or a `WARCError`, in time linear in its decompressed size. Memory: one block of
 /// up to `blockBytesMax`, 64 KiB of headers, and buffers.
@@ -62,11 +63,13 @@ package struct WARCReader: ~Copyable {
     private var content: [UInt8] = []
     private var position = 0
     /// Nil for a plain file.
-    private var members: GzipMemberReader?
+    private var members: WARCDecompressor?
     private var readAhead: GzipReadAhead?
     /// Whether a pipe's members are gathered and decompressed whole, which takes less CPU.
     private var gathersMembers = false
     private var memberStart = 0
+    /// Where the member's current frame begins.
+    private var frameStart: Int = 0
     private var isInMember = false
     /// The current gzip member has already yielded a record.
     private var hasRecordBefore = false
@@ -100,12 +103,21 @@ package struct WARCReader: ~Copyable {
         if offset > 0, lseek(descriptor, off_t(offset), SEEK_SET) < 0 {
             throw .cannotRead(path: path, reason: JSONLinesFile.reason(errno))
         }
-        while input.count < 2, try read() {}
-        if input.starts(with: [0x1F, 0x8B]) {
-            members = GzipMemberReader()
-            if members == nil { throw .cannotRead(path: path, reason: "out of memory for decompression") }
-            if readsAhead, sealed == nil { readAhead = GzipReadAhead(descriptor, skims: skims) }
-            gathersMembers = readsAhead && sealed == nil && readAhead == nil
+        while input.count < 4, try read() {}
+        if input.starts(with: [0x50, 0x4B, 3, 4]) {
+            throw .cannotRead(
+                path: path, reason: "it is a ZIP file; mocra replay reads WACZ only from a file")
+        }
+        guard let format = WARCDecompressor.Format(fileStartingWith: input) else { return }
+        members = WARCDecompressor(format)
+        if members == nil { throw .cannotRead(path: path, reason: "out of memory for decompression") }
+        if format == .gzip, readsAhead, sealed == nil {
+            readAhead = GzipReadAhead(descriptor, skims: skims)
+            gathersMembers = readAhead == nil
+        }
+        if format == .zstd, offset > 0, seek(to: 0) {
+            try loadDictionary()
+            _ = seek(to: offset)
         }
     }
 
@@ -136,7 +148,7 @@ package struct WARCReader: ~Copyable {
             }
             position += count
             rest -= count
-            if rest > 0, try !fill() {
+            if rest > 0, try !fillRecord() {
                 unread(tail)
                 throw .truncated(path: path, offset: start)
             }
@@ -246,30 +258,27 @@ package struct WARCReader: ~Copyable {
         return false
     }
 
-    /// Advances to the next gzip signature after a broken member. Inflating that member may have consumed the
+    /// Advances to the next signature after a broken member. Inflating that member may have consumed the
     /// following ones, so the search starts just after its first byte.
     private mutating func findMember() throws(WARCError) {
         content = []
         position = 0
         isInMember = false
         isMemberBroken = false
-        let target = memberStart + 1
+        let target = frameStart + 1
         let distance = inputOffset - target
         if mayRewind {
             rewoundBytes += distance
             if distance <= inputPosition {
                 inputPosition -= distance
-            } else if lseek(descriptor, off_t(target), SEEK_SET) >= 0 {
-                input = []
-                inputPosition = 0
-                inputEnd = target
+            } else {
+                _ = seek(to: target)
             }
         }
+        let signature: [UInt8] = members?.format.signature ?? Self.magic
         repeat {
-            while inputPosition + 2 < input.count {
-                if input[inputPosition] == 0x1F, input[inputPosition + 1] == 0x8B,
-                    input[inputPosition + 2] == 8
-                {
+            while inputPosition + signature.count <= input.count {
+                if input[inputPosition] == signature[0], input[inputPosition...].starts(with: signature) {
                     return
                 }
                 inputPosition += 1
@@ -314,15 +323,13 @@ package struct WARCReader: ~Copyable {
         }
     }
 
-    private mutating func head(
-        _ start: Int
-    ) throws(WARCError) -> (fields: [(name: String, value: String)], length: Int) {
+    private mutating func head(_ start: Int) throws(WARCError) -> WARCHead {
         guard try startsRecord() else { throw damaged(start, Self.noVersion) }
         var end = endOfHead(from: position)
         while end == nil, content.count - position <= Self.headBytesMax {
             // The blank line may span two chunks.
             let known = max(0, content.count - position - 3)
-            guard try fill() else {
+            guard try fillRecord() else {
                 position = content.count
                 throw .truncated(path: path, offset: start)
             }
@@ -332,7 +339,8 @@ package struct WARCReader: ~Copyable {
             guard let end else {
                 throw damaged(start, "the record header is longer than \(Self.headBytesMax) bytes")
             }
-            let head = try fields(Array(content[position..<end]), start)
+            let head = WARCHead(content[position..<end])
+            if let problem = head.problem { throw damaged(start, problem) }
             position = end
             return head
         } catch {
@@ -360,27 +368,6 @@ package struct WARCReader: ~Copyable {
             index = feed + 1
         }
         return nil
-    }
-
-    private func fields(
-        _ head: [UInt8], _ start: Int
-    ) throws(WARCError) -> (fields: [(name: String, value: String)], length: Int) {
-        var fields: [(name: String, value: String)] = []
-        for line in head.split(separator: 0x0A).dropFirst() {
-            if line.first == 0x20 || line.first == 0x09, !fields.isEmpty {
-                fields[fields.count - 1].value += " " + HTTPHead.text(line)
-            } else if let colon = line.firstIndex(of: UInt8(ascii: ":")) {
-                fields.append((HTTPHead.text(line[..<colon]), HTTPHead.text(line[(colon + 1)...])))
-            }
-        }
-        guard fields.count(where: { $0.name.lowercased() == "warc-type" }) <= 1 else {
-            throw damaged(start, "the record header is cut off by another record")
-        }
-        let lengths = fields.filter { $0.name.lowercased() == "content-length" }
-        guard lengths.count == 1, lengths[0].value.utf8.allSatisfy({ 48...57 ~= $0 }),
-            let length = Int(lengths[0].value)
-        else { throw damaged(start, "the record needs exactly one numeric Content-Length") }
-        return (fields.filter { $0.name.lowercased() != "content-length" }, length)
     }
 
     private func damaged(_ offset: Int, _ reason: String) -> WARCError {
@@ -434,19 +421,47 @@ package struct WARCReader: ~Copyable {
         }
     }
 
-    private mutating func beginMember() throws(WARCError) {
+    /// Drops the input, and continues at an offset. False for a pipe.
+    private mutating func seek(to offset: Int) -> Bool {
+        guard lseek(descriptor, off_t(offset), SEEK_SET) >= 0 else { return false }
+        (input, inputPosition, inputEnd) = ([], 0, offset)
+        return true
+    }
+
+    private mutating func beginFrame() throws(WARCError) {
         members?.restart()
-        memberStart = inputOffset
+        frameStart = inputOffset
         isInMember = true
+        if members?.format == .zstd { try loadDictionary() }
+    }
+
+    /// Loads the dictionary if the input begins with its frame, which decompression then skips.
+    private mutating func loadDictionary() throws(WARCError) {
+        while input.count - inputPosition < 8, try read() {}
+        guard input.count - inputPosition >= 8,
+            input[inputPosition...].starts(with: WARCDecompressor.dictionarySignature)
+        else { return }
+        let count = input[inputPosition + 4..<inputPosition + 8].reversed().reduce(0) { $0 << 8 | Int($1) }
+        let isAllowed = count <= WARCDecompressor.dictionaryBytesMax
+        while isAllowed, input.count - inputPosition < 8 + count {
+            // Decompression reports the cut.
+            guard try read() else { return }
+        }
+        guard isAllowed, members?.load(dictionary: input[inputPosition...].dropFirst(8).prefix(count)) == true
+        else { throw .cannotRead(path: path, reason: "its zstd dictionary is invalid, or exceeds 32 MiB") }
+    }
+
+    private mutating func beginMember() throws(WARCError) {
+        memberStart = inputOffset
         hasRecordBefore = false
+        try beginFrame()
         guard let member = gathersMembers ? try gatherMember() : readAhead?.member(at: memberStart) else {
             return
         }
         if member.length <= input.count - inputPosition {
             inputPosition += member.length
-        } else {
-            guard lseek(descriptor, off_t(memberStart + member.length), SEEK_SET) >= 0 else { return }
-            (input, inputPosition, inputEnd) = ([], 0, memberStart + member.length)
+        } else if !seek(to: memberStart + member.length) {
+            return
         }
         content = member.content
         position = 0
@@ -470,6 +485,15 @@ package struct WARCReader: ~Copyable {
         return nil
     }
 
+    /// As `fill`, within a record. Unlike a gzip member, a zstd frame may end there.
+    private mutating func fillRecord() throws(WARCError) -> Bool {
+        while try !fill() {
+            guard members?.format == .zstd, try hasInput() else { return false }
+            try beginFrame()
+        }
+        return true
+    }
+
     /// Drops consumed content and appends more. Returns false at the end of the file or gzip member.
     private mutating func fill() throws(WARCError) -> Bool {
         if position > 0 {
@@ -488,12 +512,9 @@ package struct WARCReader: ~Copyable {
                 isMemberBroken = true
                 throw .truncated(path: path, offset: memberStart)
             }
-            let bytes = input
-            let piece = bytes.span.extracting(inputPosition..<bytes.count)
-            guard let progress = members?.read(piece, into: &content, room: Self.pieceBytes) else { break }
-            inputPosition += progress.consumed
-            isMemberBroken = progress.isCorrupt
-            guard !progress.isCorrupt else { throw damaged(memberStart, "the gzip data is corrupt") }
+            guard let progress = members?.read(input, at: &inputPosition, into: &content) else { break }
+            isMemberBroken = progress.problem != nil
+            if let problem = progress.problem { throw damaged(frameStart, problem) }
             if progress.isEnd { isInMember = false }
         }
         return content.count > before

@@ -20,8 +20,8 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
 
     @Option(
         help: ArgumentHelp(
-            "WARC file, plain or gzip-compressed, or a directory of them, local or s3://. With --stream, also"
-                + " a pipe, or - for standard input. Repeatable.",
+            "WARC or WET file (plain, gzip or zstd), WACZ file, or a directory of them, local or s3://. With"
+                + " --stream, also a pipe, or - for standard input. Repeatable.",
             valueName: "file"))
     var warc: [String] = []
     @Option(
@@ -95,8 +95,11 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
             replay.usage = try CrawlPlan.usage(in: module)
             try plan.checkKeepsNoindex(under: replay.usage)
             replay.namesRecords = recordFields
-            let sources = try sources()
-            try outputs.checkInputsAreKept(sources.map { ("--warc", $0.path) })
+            let inputs = try ReplayInputs(warc, isOnePass: stream)
+            let sources = inputs.sources
+            try outputs.checkInputsAreKept(inputs.paths.map { ("--warc", $0) })
+            reportSkipped(inputs.skipped)
+            replay.inputProblems = inputs.problems
             // Check the archives before an output is truncated.
             for source in sources where !source.isStream { try ArchiveReplay.check(source.path) }
             let sinks = try outputs.sinks(appending: [], capacity: 1_024, directory: nil)
@@ -115,6 +118,14 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
         }
         await features?.close()
         try report(summary)
+    }
+
+    private func reportSkipped(_ files: [String]) {
+        for file in files {
+            // Indexes and manifests accompany most archives.
+            if quiet, [".cdx", ".cdxj", ".json"].contains(where: file.hasSuffix) { continue }
+            Terminal.printError("mocra: skipped \(file.debugDescription): it is not named like an archive")
+        }
     }
 
     private func report(_ summary: ArchiveReplay.Summary) throws {
@@ -160,32 +171,6 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
             throw ExitError(ExitError.wrongUse, "--record-fields writes \(taken.field); choose another name")
         }
         return RecordFields.types
-    }
-
-    private func sources() throws -> [ArchiveSource] {
-        let sources = try warc.flatMap { place in
-            try RemoteArchives.sources(at: place, copying: !stream)
-                ?? Self.archives(at: place).map { ArchiveSource(path: $0) }
-        }
-        if !stream, let pipe = sources.first(where: \.isStream) {
-            throw ExitError(ExitError.wrongUse, "--warc \(pipe.name) can be read only once: add --stream")
-        }
-        return sources
-    }
-
-    /// The path itself, or for a directory the WARC files below it, in the order of their paths.
-    private static func archives(at path: String) throws -> [String] {
-        let directory = path.hasSuffix("/") ? path : path + "/"
-        guard !path.isEmpty, FileManager.default.fileExists(atPath: directory + ".") else { return [path] }
-        guard let names = try? FileManager.default.subpathsOfDirectory(atPath: directory + ".") else {
-            throw ExitError(
-                ExitError.wrongUse, "--warc \(path): cannot list all its files; check the permissions")
-        }
-        let archives = names.filter { $0.hasSuffix(".warc") || $0.hasSuffix(".warc.gz") }
-        guard !archives.isEmpty else {
-            throw ExitError(ExitError.wrongUse, "--warc \(path): no .warc or .warc.gz file found")
-        }
-        return archives.sorted().map { directory + $0 }
     }
 
     private func replay(_ plan: CrawlPlan, _ features: SiteFeatures?) throws -> ArchiveReplay {

@@ -64,7 +64,7 @@ struct SeedReadingTests {
                 (Bool.random(using: &random) ? "[\"a.test\",\n" : "{\"url\":\"a.test\"}\n").utf8)
             let rest = Array((0..<20).map { _ in parts.randomElement(using: &random) ?? "" }.joined().utf8)
             let found = [rest.count, Int.random(in: 1...7, using: &random)].map { size in
-                var (parser, inputs) = (JSONSeedParser(start, isLast: false), [ListInput]())
+                var (parser, inputs) = (JSONSeedParser(start, isLast: false, column: nil), [ListInput]())
                 for offset in stride(from: 0, to: rest.count, by: size) {
                     parser.append(Array(rest[offset...].prefix(size)), isLast: offset + size >= rest.count)
                     while parser.remainingCount > 0 {

@@ -15,14 +15,26 @@ import CZstd
     package private(set) var isAtFrameEnd: Bool = false
 
     /// Nil if allocation fails.
-    package init?() {
+    package init?(windowLogMax: Int32? = nil) {
         guard let context = unsafe ZSTD_createDCtx() else { return nil }
         unsafe self.context = context
-        let windowLogMax = ZSTD_dParam_getBounds(ZSTD_d_windowLogMax).upperBound
+        let windowLogMax = windowLogMax ?? ZSTD_dParam_getBounds(ZSTD_d_windowLogMax).upperBound
         unsafe ZSTD_DCtx_setParameter(context, ZSTD_d_windowLogMax, windowLogMax)
     }
 
     deinit { unsafe ZSTD_freeDCtx(context) }
+
+    /// Abandons the current frame, and keeps the dictionary.
+    package func restart() {
+        unsafe ZSTD_DCtx_reset(context, ZSTD_reset_session_only)
+        isAtFrameEnd = false
+    }
+
+    /// Uses a copy of the dictionary from the next frame on. False if it is invalid.
+    package func load(dictionary: [UInt8]) -> Bool {
+        restart()
+        return ZSTD_isError(unsafe ZSTD_DCtx_loadDictionary(context, dictionary, dictionary.count)) == 0
+    }
 
     /// Consumes some of `input`. Call it with an empty one at the end, until it returns nothing.
     package func read(_ input: inout ArraySlice<UInt8>) throws(Failure) -> [UInt8] {

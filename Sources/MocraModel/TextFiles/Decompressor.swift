@@ -20,8 +20,9 @@ package enum ListCompression: Sendable {
     package static let opener: Mutex<Opener?> = Mutex(nil)
 
     /// Nil for a file that does not start with the signature of one of the formats.
-    init?(_ file: FileBytes) throws(TextFileError) {
-        let head = Array(try file.peek(4))
+    ///
+    /// - Parameter head: Its first four bytes.
+    package init?(head: [UInt8]) {
         // A file from pzstd starts with a skippable frame.
         let isSkippable = head.count == 4 && head[0] & 0xF0 == 0x50 && head[1...] == [0x2A, 0x4D, 0x18]
         switch head {

@@ -25,7 +25,7 @@ package final class TextReader {
     /// - Parameter bytesMax: Applies after decompression.
     package init(list file: FileBytes, bytesMax: Int) throws(TextFileError) {
         self.file = file
-        decompressor = try ListCompression(file)?.open(file, bytesMax: bytesMax)
+        decompressor = try ListCompression(head: Array(file.peek(4)))?.open(file, bytesMax: bytesMax)
         self.bytesMax = bytesMax
         decoder = LineDecoder(name: file.name, mayBeJSON: true)
     }

@@ -28,7 +28,7 @@ public struct ArchiveReplay: Sendable {
         package var noindex: Int = 0
         /// The archives that a single pass could not read to their end.
         package var cutOff = 0
-        /// The first ten messages about missing bodies, failed pages, and damaged or truncated files.
+        /// The first ten messages about missing bodies and failed pages, and those about damage and cuts.
         public var notices: [String] = []
 
         /// What the module reported, such as values that failed to convert.
@@ -43,7 +43,7 @@ public struct ArchiveReplay: Sendable {
 
         fileprivate mutating func noteDamage(in answers: borrowing ArchivedAnswers) {
             damaged += answers.damageCount
-            for error in answers.damage { note("\(error); skipped to the next valid record") }
+            notices += answers.damage.map { "\($0); skipped to the next valid record" }
         }
 
         fileprivate mutating func add(_ other: Summary) {
@@ -123,6 +123,8 @@ public struct ArchiveReplay: Sendable {
     package var isConcurrent: Bool = false
     /// Whether items get the `RecordFields` of their page.
     package var namesRecords: Bool = false
+    /// Why the packages that the archives came from were not read to their end.
+    package var inputProblems: [String] = []
     /// The usage settings, whose purposes add to the module's own.
     package var usage = UsageConfiguration()
     private let module: CompiledModule
@@ -188,7 +190,7 @@ public struct ArchiveReplay: Sendable {
         let originals = survey.originals
         var number = 0
         for source in sources {
-            var answers = try ArchivedAnswers(path: source.path, blockBytesMax: 1 << 30)
+            var answers = try ArchivedAnswers(path: source.path, blockBytesMax: ArchivedAnswers.blockBytesMax)
             while let answer = try answers.next() {
                 number += 1
                 guard isPage(answer), survey.captures?.contains(answer, number: number) ?? true else {
@@ -206,7 +208,7 @@ public struct ArchiveReplay: Sendable {
             }
             try await window.writeAll()
             window.summary.noteDamage(in: answers)
-            if let truncation = answers.truncation { window.summary.note(truncation.description) }
+            if let truncation = answers.truncation { window.summary.notices.append(truncation.description) }
         }
         return try await window.close()
     }
@@ -228,7 +230,7 @@ public struct ArchiveReplay: Sendable {
             }
             try await window.writeAll()
             guard let problem else { continue }
-            window.summary.note(problem)
+            window.summary.notices.append(problem)
             window.summary.cutOff += 1
         }
         return try await window.close()
@@ -264,6 +266,8 @@ public struct ArchiveReplay: Sendable {
     private func window(to sinks: [any Sink]) -> Window {
         var window = Window(pagesMax: isConcurrent ? 8 * ResourcePlan.process.parsers : 1, sinks: sinks)
         if !module.purposes(under: usage).isEmpty { window.summary.note(UsageConfiguration.ownSignalsNotice) }
+        window.summary.notices += inputProblems
+        window.summary.cutOff = inputProblems.count
         return window
     }
 
@@ -365,7 +369,7 @@ public struct ArchiveReplay: Sendable {
         let nodeIndex = own ?? othersNode
         let node = module.nodes[nodeIndex]
         var owned = stored
-        if answer.facts != nil { owned.isTruncated = facts.isTruncated }
+        if answer.facts != nil { owned.isTruncated = facts.isTruncated || answer.isCut }
         if let wireBytes = facts.wireBytes { owned.wireBytes = wireBytes }
         var request = Request(url)
         // An archive has the URL that was sent, and the crawl's items had its key.
