@@ -26,6 +26,13 @@ struct FileOptions: ParsableArguments {
         help: ArgumentHelp(
             "Fail a file that is larger than this, such as 50MB (default: no limit).", valueName: "bytes"))
     var saveMaxSize: String?
+    @Flag(help: "Do not fetch the files of --save-type and --save-match that pages link to on other hosts.")
+    var noOffsiteFiles = false
+    @Option(
+        help: ArgumentHelp(
+            "Give all files in tar shards this extension, such as jpg, as Hugging Face's datasets requires.",
+            valueName: "extension"))
+    var tarMember: String?
     @Flag(
         help: """
             Also fetch the images, style sheets, scripts, fonts and embedded files of each page, from any \
@@ -55,7 +62,8 @@ struct FileOptions: ParsableArguments {
             directory: save.map { RemoteFiles.store(for: $0) == nil ? URL(fileURLWithPath: $0).path : $0 },
             types: types.map { String($0.trimmed) },
             patterns: saveMatch, fetchesAssets: assets, checksLinks: checkLinks,
-            acceptedStatuses: acceptStatus.isEmpty ? nil : acceptStatus)
+            acceptedStatuses: acceptStatus.isEmpty ? nil : acceptStatus,
+            staysInScope: noOffsiteFiles ? true : nil, memberExtension: tarMember)
         return plan == FilePlan() ? nil : plan
     }
 }
@@ -68,6 +76,8 @@ struct FilePlan: Codable, Equatable {
     var fetchesAssets = false
     var checksLinks = false
     var acceptedStatuses: [String]?
+    var staysInScope: Bool?
+    var memberExtension: String?
 
     /// The kinds of assets, under their groups' names in `--save-type`.
     private static let groups: [PageAsset.Kind: String] = [
@@ -125,6 +135,15 @@ struct FilePlan: Codable, Equatable {
                 "--save-type: found \(wrong.debugDescription), accepted: \(FileTypes.accepted)")
         }
         var saving = FileSaving(directory: directory)
+        saving.leavesScope = staysInScope != true
+        saving.memberExtension = memberExtension.map { String($0.lowercased().trimmingPrefix(".")) }
+        if let ending = saving.memberExtension, !TarSample.accepts(extension: ending) {
+            throw ExitError(
+                ExitError.wrongUse,
+                "--tar-member: found \(ending.debugDescription), accepted: a common extension such as"
+                    + " jpg, or bin"
+            )
+        }
         if !types.isEmpty { saving.types = FileTypes(types) }
         if fetchesAssets { saving.assetTypes = FileTypes(Self.usualAssets.compactMap { Self.groups[$0] }) }
         for pattern in patterns {

@@ -2,7 +2,7 @@
 /// those bytes allow.
 ///
 /// Source: the WARC Format 1.1, `WARC-Identified-Payload-Type`.
-enum PayloadType {
+package enum PayloadType {
     private static let examinedBytes: Int = 4_096
     private static let wildcard: UInt8 = UInt8(ascii: "?")
     private static let zipType: String = "application/zip"
@@ -24,20 +24,26 @@ enum PayloadType {
         "application/java-archive",
     ]
 
+    /// The type whose signature these bytes begin with. Other formats may share it.
+    package static func signature(of start: [UInt8]) -> String? {
+        signatures.first { start.starts(with: $0.bytes) { $0 == $1 || $1 == wildcard } }?.type
+    }
+
     /// Nil if the type is uncertain.
     static func identify(_ body: RawSpan, declared: ContentType?) -> String? {
         let start = unsafe body.withUnsafeBytes { bytes in
             // Templates can leave many blank lines before a page.
             unsafe Array(bytes.drop(while: ASCII.isWhitespace).prefix(examinedBytes))
         }
-        let signature = signatures.first { start.starts(with: $0.bytes) { $0 == $1 || $1 == wildcard } }
-        guard let signature else { return textType(of: withoutByteOrderMark(start), declared: declared) }
-        if signature.type == zipType, let essence = declared?.essence,
+        guard let signature = signature(of: start) else {
+            return textType(of: withoutByteOrderMark(start), declared: declared)
+        }
+        if signature == zipType, let essence = declared?.essence,
             zipFormats.contains(where: { essence.hasPrefix($0) })
         {
             return essence
         }
-        return signature.type
+        return signature
     }
 
     /// Also reduces UTF-16 to one byte per code unit, with a placeholder for those beyond Latin-1.

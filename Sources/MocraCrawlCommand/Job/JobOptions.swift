@@ -115,6 +115,12 @@ extension JobOption {
         JobOption(
             "save-max-size", .text(\.plan.saveMaxSize), key: "download_config.max_file_size",
             needs: Need(text: "--save") { plan, _ in plan.savesFiles || plan.module != nil }),
+        JobOption(
+            "no-offsite-files", .flag(\.plan.files.part.staysInScope.isOn),
+            needs: Need(text: "--save") { plan, _ in plan.savesFiles }),
+        JobOption(
+            "tar-member", .text(\.plan.files.part.memberExtension),
+            needs: Need(text: "-o FILE.tar") { plan, _ in !plan.shardOutputs.isEmpty }),
         JobOption("assets", .flag(\.plan.files.part.fetchesAssets), notWith: ["list"]),
         JobOption(
             "check-links", .flag(\.plan.files.part.checksLinks),

@@ -51,7 +51,7 @@ struct DeclaredFiles: Sendable {
             let failure = FetchFailure(
                 kind: .budget, message: "the item has more than \(Self.filesMax) files", isRetryable: false)
             writer.value(Outcome(url: url.href, result: .failure(failure)))
-            output.warn(Self.warning(url.href, failure))
+            output.warn(.fileFailed(url.href, failure))
         }
         writer.beginObject()
         for (field, (name, value)) in zip(fields, values) {
@@ -84,12 +84,18 @@ struct DeclaredFiles: Sendable {
                 return NodeOutput()
             }
             let folder = AccountFolder(of: context.account, in: saving)
+            // An image may be declared as HTML, so the fetch has the last word.
+            if response.isHTML, 200..<300 ~= response.status, response.download.savedFile == nil,
+                FileSaving.expectsFile(response.redirectChain.first ?? response.url, at: response.url)
+            {
+                let failure = FetchFailure(
+                    kind: .decode, message: "the link led to the HTML page \(response.url.href)",
+                    isRetryable: false)
+                return try output(after: response.request, .failure(response.failure ?? failure))
+            }
             if let file = try await folder.saving.file(of: response) {
                 var output = try output(after: response.request, .success(folder.listed(file)))
                 output.fileHash = file.hash
-                if let link = response.redirectChain.first, response.isHTML {
-                    output.warn(Self.pageWarning(link))
-                }
                 return output
             }
             let failure = FetchFailure(
@@ -120,7 +126,7 @@ struct DeclaredFiles: Sendable {
         output.needsReview = false
         switch result {
         case .success(let file): if let warning = file.warning(for: request.url) { output.warn(warning) }
-        case .failure(let failure): output.warn(Self.warning(url, failure))
+        case .failure(let failure): output.warn(.fileFailed(url, failure))
         }
         var writer = JSONWriter()
         writer.value(Outcome(url: url, result: result))
@@ -149,16 +155,6 @@ struct DeclaredFiles: Sendable {
         return (Array(parts[0]), String(decoding: parts[1], as: UTF8.self), Array(parts[2]))
     }
 
-    private static func warning(_ url: String, _ failure: FetchFailure) -> CrawlWarning {
-        CrawlWarning(
-            "file_failed", example: url,
-            cause: "files were not saved, the first because \(failure.message)")
-    }
-
-    private static func pageWarning(_ link: WebURL) -> CrawlWarning {
-        CrawlWarning("file_is_page", example: link.href)
-    }
-
     private struct Outcome: JSONRepresentable {
         let url: String
         let result: Result<SavedFile, FetchFailure>
@@ -174,5 +170,13 @@ struct DeclaredFiles: Sendable {
             }
             writer.endObject()
         }
+    }
+}
+
+extension CrawlWarning {
+    static func fileFailed(_ url: String, _ failure: FetchFailure) -> CrawlWarning {
+        CrawlWarning(
+            "file_failed", example: url,
+            cause: "files were not saved, the first because \(failure.message)")
     }
 }

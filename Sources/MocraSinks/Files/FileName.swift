@@ -87,13 +87,26 @@ package struct FileName: Sendable {
 
     var last: String { stem + suffix }
 
+    /// Its extension in lower case. Nil unless that may name a format.
+    package var ending: String? {
+        guard !Self.programs.contains(suffix.lowercased()),
+            let last = suffix.split(separator: ".").last?.lowercased(),
+            last.contains(where: \.isLetter), !["bin", "dat", "tmp"].contains(last)
+        else { return nil }
+        return last
+    }
+
+    /// The type that its extension stands for. Nil unless that is well known.
+    package var impliedType: ContentType? {
+        FileType.withExtension(ending).map { ContentType(essence: $0.mediaTypes[0]) }
+    }
+
     /// The usual extension of its media type, or else of its own extension. Nil if neither is well known.
     var knownExtension: String? {
-        let own = suffix.split(separator: ".").last?.lowercased() ?? ""
         let essence: String? = mediaType.map { String($0.prefix { $0 != ";" }) }
         let type =
             FileType.withMediaType(["image/jpg", "image/pjpeg"].contains(essence) ? "image/jpeg" : essence)
-            ?? FileType.all.first { $0.extensions.contains(own) }
+            ?? FileType.withExtension(ending)
         return type?.extensions[0]
     }
 

@@ -55,12 +55,18 @@ struct FileType: Sendable {
     static func withMediaType(_ essence: String?) -> FileType? {
         essence.flatMap { essence in all.first { $0.mediaTypes.contains(essence) } }
     }
+
+    static func withExtension(_ ending: String?) -> FileType? {
+        ending.flatMap { ending in all.first { $0.extensions.contains(ending) } }
+    }
 }
 
 extension ContentType {
-    private static let signatures: [(bytes: [UInt8], type: String)] = [
-        (Array("%PDF-".utf8), "application/pdf"), ([0x89, 0x50, 0x4E, 0x47], "image/png"),
-        ([0xFF, 0xD8, 0xFF], "image/jpeg"), (Array("GIF8".utf8), "image/gif"),
+    /// The signatures that several formats share, with the well-known ones among the others.
+    private static let sharedSignatures: [String: [String]] = [
+        "application/zip": ["docx", "xlsx", "pptx", "odt", "ods", "odp", "epub"], "application/gzip": ["svg"],
+        "video/mp4": ["m4a", "mov", "avif"], "application/ogg": ["ogg"], "application/rtf": ["doc"],
+        "image/tiff": [], "audio/mpeg": [], "application/postscript": [],
     ]
 
     /// Whether no valid file of this type is empty or begins as HTML does. Servers send HTML as an Office
@@ -71,9 +77,33 @@ extension ContentType {
             || ["image", "audio", "video", "font", "archive"].contains(group) && essence != "image/svg+xml"
     }
 
-    /// The type of a PDF or a common image, by its first bytes.
-    package static func sniffed(fileStartingWith bytes: [UInt8]) -> ContentType? {
-        signatures.first { bytes.starts(with: $0.bytes) }.flatMap { parse($0.type) }
+    /// The type of a file that begins with a known signature; nil for any other. Among the formats that share
+    /// one, the declared type decides, and then the file's extension.
+    package static func identified(
+        by head: [UInt8], declaredAs declared: ContentType?, ending findEnding: () -> String?
+    ) -> ContentType? {
+        guard let signature = PayloadType.signature(of: head) else { return nil }
+        let stated = FileType.withMediaType(declared?.essence)
+        let own = stated?.mediaTypes.contains(signature) == true ? declared : nil
+        guard let family = sharedSignatures[signature] else { return own ?? ContentType(essence: signature) }
+        if let stated, family.contains(stated.extensions[0]) { return declared }
+        if let declared, stated == nil, !declared.isText, !declared.isVague { return declared }
+        let ending: String? = findEnding()
+        let named = FileType.withExtension(ending)
+        // Servers give the newer Office formats the types of the older ones.
+        let newer = FileType.withExtension(stated.map { $0.extensions[0] + "x" })
+        for case let type? in [named, newer] where family.contains(type.extensions[0]) {
+            return ContentType(essence: type.mediaTypes[0])
+        }
+        // An extension such as `whl` names a format of its own.
+        return own ?? ContentType(essence: ending != nil && named == nil ? binary : signature)
+    }
+
+    package static let binary: String = "application/octet-stream"
+
+    /// Whether the type only says that the body is a file.
+    private var isVague: Bool {
+        ["octet", "binary", "download", "unknown", "*"].contains { essence.contains($0) }
     }
 }
 
@@ -125,11 +155,16 @@ package struct FileTypes: Sendable {
 
     /// Whether a response matches by media type or extension. An HTML response never matches by its name,
     /// because it is often an error page.
-    package func contains(_ type: ContentType?, name: FileName) -> Bool {
+    ///
+    /// - Parameter isIdentified: Whether the bytes gave the type, which then overrules a known extension.
+    package func contains(_ type: ContentType?, name: FileName, isIdentified: Bool = false) -> Bool {
         if let type {
             if mediaTypes.contains(type.essence) { return true }
             if type.isHTML { return false }
             if groups.contains(String(type.essence.prefix { $0 != "/" })) { return true }
+            if isIdentified, FileType.withExtension(name.ending)?.mediaTypes.contains(type.essence) == false {
+                return false
+            }
         }
         let name = name.last.lowercased()
         return extensions.contains { name.hasSuffix("." + $0) }

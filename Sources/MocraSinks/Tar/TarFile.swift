@@ -80,15 +80,16 @@ package final class TarFile {
     func append(_ sample: TarSample) throws(SinkError) -> SavedFile {
         var key = sample.key
         var number = 1
+        let suffix: String = try access { () throws(Failure) in try sample.bodySuffix() }
         while let known = contents[Self.fingerprint(key)] {
-            if known == Self.content(key + sample.bodySuffix, sample.file.hash) {
-                return saved(sample, as: key)
+            if known == Self.content(key + suffix, sample.file.hash) {
+                return saved(sample, as: key, suffix: suffix)
             }
             number += 1
             key = "\(sample.key)-\(number)"
         }
         if withheld == nil { try watch?.check() }
-        let body = TarHeader(name: key + sample.bodySuffix, size: sample.file.size)
+        let body = TarHeader(name: key + suffix, size: sample.file.size)
         let metadata = TarHeader(name: key + TarSample.metadataSuffix, size: sample.metadata.count)
         let seconds = Int(WallClockInstant.now().milliseconds / 1_000)
         if withheld == nil {
@@ -109,7 +110,7 @@ package final class TarFile {
         pad(metadata.paddingBytes)
         byteCount += body.memberBytes + metadata.memberBytes
         contents[Self.fingerprint(key)] = Self.content(body.name, sample.file.hash)
-        return saved(sample, as: key)
+        return saved(sample, as: key, suffix: suffix)
     }
 
     /// Makes the appended samples visible, and with `isDurable` syncs them.
@@ -144,9 +145,9 @@ package final class TarFile {
         }
     }
 
-    private func saved(_ sample: TarSample, as key: String) -> SavedFile {
+    private func saved(_ sample: TarSample, as key: String, suffix: String) -> SavedFile {
         SavedFile(
-            directory: FilePaths.folder(of: path), path: key + sample.bodySuffix, size: sample.file.size,
+            directory: FilePaths.folder(of: path), path: key + suffix, size: sample.file.size,
             hash: sample.file.hash, isRenamed: false,
             sample: (shard: String(path.split(separator: "/").last ?? ""), key: key))
     }

@@ -24,10 +24,6 @@ extension WarningCode {
             remedy: "see the error in their items",
             see: "guides/files.md#in-declared-modules"),
         WarningCode(
-            "file_is_page", .possibleLoss,
-            cause: "links to files redirected to HTML pages, which were saved instead",
-            remedy: "check whether the site asks for a login"),
-        WarningCode(
             "file_mismatch", .possibleLoss,
             cause: "responses had the type of a file, but were empty or HTML pages, and were not saved",
             remedy: "inspect one with mocra fetch; the site may need a cookie or a Referer header",
@@ -143,5 +139,10 @@ extension WarningCode {
                 + " items",
             remedy: "drop the items that name this shard",
             see: "guides/files.md#tar-shards-on-a-node"),
+        WarningCode(
+            "tar_types_mixed", .note,
+            cause: "the files in … have several extensions, and Hugging Face's datasets loads only one",
+            remedy: "for that reader, crawl with --tar-member jpg, which gives all files one member name",
+            see: "guides/files.md#tar-shards"),
     ]
 }

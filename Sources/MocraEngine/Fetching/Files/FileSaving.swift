@@ -2,17 +2,18 @@ import MocraFastPath
 
 /// Which responses are saved as files, and where.
 package struct FileSaving: Sendable {
-    private static let binary: String = "application/octet-stream"
     /// How much of a body tells its type.
-    private static let headBytes: Int = 8
+    private static let headBytes: Int = 16
     private static let markupHeadBytes: Int = 512
 
     /// One entry of `types`.
     typealias WantedType = (name: String, types: FileTypes)
 
     /// What the rules make of one response.
-    struct Choice {
+    struct Choice: Sendable {
         let type: ContentType?
+        /// Whether the body's signature gave `type`.
+        let isIdentified: Bool
         let name: FileName
         let hasType: Bool
         /// The first of `patterns` that matches.
@@ -34,22 +35,53 @@ package struct FileSaving: Sendable {
     package var patterns: [TextPattern] = []
     /// Types that are saved whatever `types` and `patterns` say.
     package var assetTypes: FileTypes?
-    /// Whether every response is saved, pages included.
+    /// Whether every response is saved. That includes a page, unless it stands in for a file.
     var savesAll = false
+    /// Whether a site crawl fetches the wanted files that it links to on other hosts.
+    package var leavesScope: Bool = true
+    /// The extension that all files have in a tar shard. Nil gives each its own.
+    package var memberExtension: String?
+    /// Set by `forFetch`: whether a page would be the wrong result, and what was chosen for a streamed body.
+    private var expectsFile: Bool = false
+    private var streamed: CallbackSlot<Choice>?
     /// Whether files go to the run's tar shards. `directory` then only holds large ones while they download.
     package var fillsShards: Bool = false
 
     package init(directory: String) { self.directory = directory }
 
-    var mayTakePages: Bool { savesAll || takesPages }
+    var mayTakePages: Bool { savesAll && !expectsFile || takesPages }
 
     /// The rules of kind `saveType` that it counts.
     var typeRules: [String] { savesAll ? [] : types?.names ?? ["*"] }
 
-    static func type(declaredAs declared: String?, head: [UInt8]) -> ContentType? {
-        let type = unsafe ContentType.of(
-            body: head.span.bytes, declaredAs: declared.flatMap(ContentType.parse))
-        return type?.essence ?? binary == binary ? .sniffed(fileStartingWith: head) ?? type : type
+    /// The rules for one fetch. They remember its choice, because a saved body's first bytes are not kept.
+    func forFetch(of page: PendingRequest) -> FileSaving {
+        var saving = self
+        saving.streamed = CallbackSlot()
+        if savesAll {
+            saving.expectsFile = Self.expectsFile(
+                page.redirectChain.first ?? page.request.url, at: page.request.url)
+        }
+        return saving
+    }
+
+    /// Whether a link is to a file, so that an HTML page at its final URL is a sign-in form or an error.
+    static func expectsFile(_ link: WebURL, at url: WebURL) -> Bool {
+        if let type = FileName(link, type: nil, disposition: nil).impliedType { return !type.isHTML }
+        return link.path.split(separator: "/").last != url.path.split(separator: "/").last
+    }
+
+    static func type(
+        declaredAs field: String?, head: [UInt8], of url: WebURL? = nil, disposition: String? = nil
+    )
+        -> (type: ContentType?, isIdentified: Bool)
+    {
+        let declared = field.flatMap(ContentType.parse)
+        let identified = ContentType.identified(by: head, declaredAs: declared) {
+            url.flatMap { FileName($0, type: nil, disposition: disposition).ending }
+        }
+        if let identified { return (identified, true) }
+        return (unsafe ContentType.of(body: head.span.bytes, declaredAs: declared), false)
     }
 
     /// Whether a body that begins like this cannot be a file whose type `promisesBinaryFile`.
@@ -65,7 +97,8 @@ package struct FileSaving: Sendable {
 
     /// Nil if the response has no whole body.
     func choice(for response: borrowing Response) -> Choice? {
-        choice(for: response.url, status: response.status, head: Self.head(of: response)) {
+        if response.download.savedFile != nil, let choice = streamed?.callback { return choice }
+        return choice(for: response.url, status: response.status, head: Self.head(of: response)) {
             Self.header($0, of: response)
         }
     }
@@ -73,14 +106,16 @@ package struct FileSaving: Sendable {
     private func choice(for url: WebURL, status: Int, head: [UInt8], header: (String) -> String?) -> Choice? {
         // Other successful responses have no body, or only a part of one.
         guard status == 200 || status == 203 else { return nil }
-        let type = Self.type(declaredAs: header("content-type"), head: head)
+        let disposition = header("content-disposition")
+        let (type, isIdentified) = Self.type(
+            declaredAs: header("content-type"), head: head, of: url, disposition: disposition)
         guard type?.isHTML != true || mayTakePages else { return nil }
-        let name = FileName(url, type: type, disposition: header("content-disposition"))
-        let hasType = types?.contains(type, name: name) ?? (type?.isHTML != true)
+        let name = FileName(url, type: type, disposition: disposition)
+        let hasType = types?.contains(type, name: name, isIdentified: isIdentified) ?? (type?.isHTML != true)
         let pattern = hasType ? patterns.first { $0.firstMatch(in: url.href) != nil } : nil
         let isChosen = hasType && (patterns.isEmpty || pattern != nil)
         return Choice(
-            type: type, name: name, hasType: hasType, pattern: pattern,
+            type: type, isIdentified: isIdentified, name: name, hasType: hasType, pattern: pattern,
             isSaved: savesAll || isChosen || assetTypes?.contains(type, name: name) == true)
     }
 
@@ -93,8 +128,9 @@ package struct FileSaving: Sendable {
         }
         guard !savesAll else { return [] }
         guard choice.isSaved else { return [count(choice.hasType ? .saveMatch : .saveType, nil)] }
-        let wanted: [String] = wantedTypes.filter { $0.types.contains(choice.type, name: choice.name) }.map(
-            \.name)
+        let wanted: [String] = wantedTypes.filter {
+            $0.types.contains(choice.type, name: choice.name, isIdentified: choice.isIdentified)
+        }.map(\.name)
         return (types == nil ? ["*"] : wanted).map { count(.saveType, $0) }
             + (choice.pattern.map { [count(.saveMatch, $0.description)] } ?? [])
     }
@@ -106,6 +142,7 @@ package struct FileSaving: Sendable {
         guard let choice = choice(for: url, status: status, head: head, header: header), choice.isSaved,
             unsafe choice.type?.promisesBinaryFile != true || !Self.isNoFile(head.span.bytes)
         else { return nil }
+        streamed?.callback = choice
         let name = choice.name
         // Some servers declare a .gz file's own compression as its encoding, which the client has removed.
         let isDecoded =
@@ -119,11 +156,45 @@ package struct FileSaving: Sendable {
         guard patterns.isEmpty || patterns.contains(where: { $0.firstMatch(in: url.href) != nil }) else {
             return false
         }
-        guard let types, let type = ContentType.parse(declared), type.essence != Self.binary else {
+        guard let types, let type = ContentType.parse(declared), type.essence != ContentType.binary else {
             return true
         }
         return types.touches(group: String(type.essence.prefix { $0 != "/" }))
             || types.contains(type, name: FileName(url, type: type, disposition: nil))
+    }
+
+    /// Whether links to other hosts are fetched if `showsWantedFile`.
+    var takesLinkedFiles: Bool { leavesScope && (types != nil || !patterns.isEmpty) }
+
+    /// Whether a link's URL shows that it leads to a wanted file, by its extension or by a pattern.
+    func showsWantedFile(_ url: WebURL) -> Bool {
+        // Most links to other hosts end here.
+        guard !patterns.isEmpty || url.path.utf8.suffix(11).contains(UInt8(ascii: ".")),
+            case let url = url.foldingSpelling,
+            patterns.isEmpty || patterns.contains(where: { $0.firstMatch(in: url.href) != nil })
+        else { return false }
+        let name = FileName(url, type: nil, disposition: nil)
+        let type = name.impliedType
+        guard type?.isHTML != true else { return false }
+        return types?.contains(type, name: name) != false || !patterns.isEmpty && type == nil
+    }
+
+    /// Why a successful response was not saved.
+    func failure(toSave response: borrowing Response) -> FetchFailure {
+        let choice = choice(for: response)
+        let message: String =
+            if response.status != 200, response.status != 203 {
+                "the server returned status \(response.status)"
+            } else if let choice, !choice.isSaved, choice.hasType {
+                "the URL does not match --save-match"
+            } else if let choice, !choice.isSaved {
+                "the file's type is \(choice.type?.essence ?? "unknown"), which --save-type does not accept"
+            } else if choice == nil {
+                "the response is an HTML page, and not a file"
+            } else {
+                "the response was truncated"
+            }
+        return FetchFailure(kind: .decode, message: message, isRetryable: false)
     }
 
     /// The response's file. A body that was not streamed, such as one from the cache, is written now.

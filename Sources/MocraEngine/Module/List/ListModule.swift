@@ -108,6 +108,9 @@ private struct ListPage: Node {
         found.features = try await features?.fields(of: response, isIndexable: isIndexable, &output)
         if isIndexable || found.features?.file != nil {
             extract(from: response, into: &found, context, &output)
+            if let saving = features?.saving, found.features?.file == nil {
+                explainMissingFile(of: response, saving, in: &found, &output)
+            }
         } else {
             found.failure = FetchFailure(
                 kind: .robots, message: SkipReason.noindex.explanation, isRetryable: false)
@@ -115,6 +118,24 @@ private struct ListPage: Node {
         }
         output.emit(found)
         return output
+    }
+
+    /// A page needs no file if the list reads its pages, unless the input is named like a file.
+    private func explainMissingFile(
+        of response: borrowing Response, _ saving: FileSaving, in found: inout Extracted,
+        _ output: inout NodeOutput
+    ) {
+        let link: WebURL = response.redirectChain.first ?? response.url
+        let namesFile: Bool = FileSaving.expectsFile(link, at: link)
+        let readsPages: Bool = !fields.isEmpty || features?.content != nil
+        guard found.failure == nil, !response.isHTML || namesFile || !readsPages else { return }
+        let failure = saving.failure(toSave: response)
+        found.failure = failure
+        // A file that the user's own rules have left out is no loss.
+        guard response.isHTML,
+            namesFile || saving.types == nil && saving.patterns.isEmpty || link != response.url
+        else { return }
+        output.warn(.fileFailed(link.href, failure))
     }
 
     private func extract(

@@ -74,7 +74,7 @@ struct SiteAsset: Node {
         var output = NodeOutput()
         output.needsReview = !response.isHTML
         try await features.links?.recordResult(of: response, context)
-        if response.isHTML, context.isInScope {
+        if response.isHTML, context.isInScope, response.download.savedFile == nil {
             // The URL now counts as seen, so no link would bring it to the page step.
             var request = Request(response.url)
             request.node = SitePage.key

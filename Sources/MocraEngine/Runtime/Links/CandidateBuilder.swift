@@ -253,7 +253,14 @@ final class CandidateBuilder: Sendable {
     }
 
     private func role(of pending: borrowing PendingRequest) -> LinkRole {
-        modules[pending.moduleIndex].linkRole(step: pending.nodeIndex, isFromPage: pending.parent != nil)
+        let role = modules[pending.moduleIndex].linkRole(
+            step: pending.nodeIndex, isFromPage: pending.parent != nil)
+        // The link to a wanted file may redirect to a URL that no longer shows it.
+        guard role == .siteLink, let link = pending.redirectChain.first,
+            rules.linkedFiles?.showsWantedFile(link) == true,
+            !rules.hasInScope(pending.request.url, module: pending.moduleIndex)
+        else { return role }
+        return .beyondScope
     }
 
     private func verdict(on pending: borrowing PendingRequest, _ depth: Int, _ patterns: URLFilter.Patterns?)

@@ -24,6 +24,8 @@ final class LinkRules: Sendable {
     let maxURLLength: Int
     /// Whether a site crawl fetches the pages beyond its scope that it links to.
     let takesOneHop: Bool
+    /// Set if a site crawl fetches the wanted files beyond its scope that it links to.
+    let linkedFiles: FileSaving?
     /// Nil for a run with legacy defaults.
     let seedScope: SeedScope?
     /// Nil unless links to mirrors lead to their originals.
@@ -37,7 +39,7 @@ final class LinkRules: Sendable {
 
     init(
         _ settings: FrontierConfiguration, _ filter: URLFilter, scopes: [CrawlScope],
-        seedScope: SeedScope? = nil, mirrors: Mirrors? = nil
+        seedScope: SeedScope? = nil, mirrors: Mirrors? = nil, linkedFiles: FileSaving? = nil
     ) {
         canonicalization = settings.canonicalization
         self.filter = filter
@@ -46,6 +48,7 @@ final class LinkRules: Sendable {
         takesOneHop = settings.takesOneHop
         self.seedScope = seedScope
         self.mirrors = mirrors
+        self.linkedFiles = linkedFiles
         self.scopes = scopes
         let dropped: [String] = settings.droppedParameters
         droppedParameters = dropped.isEmpty ? nil : URLTrackingParameters(dropped)
@@ -85,7 +88,8 @@ final class LinkRules: Sendable {
     /// A plain reference has no query and no escape of its own, so only its base can need rewriting.
     func keepsPlainLinks(of base: WebURL) -> Bool {
         guard canonicalization.contains(.fragment), mirrors?.original(of: base) == nil,
-            base.foldingSpelling == base, droppingParameters(of: base) == nil
+            base.foldingSpelling == base, droppingParameters(of: base) == nil,
+            linkedFiles == nil || hasInScope(base, module: 0)
         else { return false }
         let rules = base.query == nil ? canonicalization.subtracting(.trailingSlash) : canonicalization
         return rules == .default || base.canonicalized(rules) == base.canonicalized()
@@ -103,11 +107,12 @@ final class LinkRules: Sendable {
         scopes[module].allows(url.host) || seedScope?.allows(url, module: module) == true
     }
 
-    /// The first half of a verdict, by scope and depth. It holds for all of a page's links to that host.
+    /// The first half of a verdict, by scope and depth. It holds for all of a page's plain links.
     func verdict(onHostOf url: WebURL, _ role: LinkRole, module: Int, depth: Int) -> Verdict {
         guard role.keepsToScope else { return Verdict(role: role) }
         let isInScope = hasInScope(url, module: module)
-        guard isInScope || role == .siteLink && takesOneHop else {
+        guard isInScope || role == .siteLink && (takesOneHop || linkedFiles?.showsWantedFile(url) == true)
+        else {
             return Verdict(role: role, refusal: .scope)
         }
         if let maxDepth, depth > maxDepth { return Verdict(role: role, refusal: .depth) }
@@ -152,6 +157,12 @@ extension CompiledModule {
         let isLink = isFromPage && nodes[step].bodyBytesMax == nil && !reach.carriesWork
         guard reach == .scope else { return isLink ? .beyondScope : .carrier }
         return !isLink ? .seed : isSiteCrawl ? .siteLink : .link
+    }
+
+    /// As `LinkRules.linkedFiles`. A link check has its own way beyond the scope.
+    var linkedFiles: FileSaving? {
+        guard isSiteCrawl, let rules = nodes[0].rules, rules.reach == .scope else { return nil }
+        return rules.saving?.takesLinkedFiles == true ? rules.saving : nil
     }
 
     /// Whether the scope and all URL patterns apply to a step's links. They do not for sitemaps or assets.

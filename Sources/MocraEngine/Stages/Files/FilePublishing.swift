@@ -1,4 +1,5 @@
 import MocraFastPath
+import Synchronization
 
 /// Gives a downloaded file its place on disk, in a directory or in a tar shard, before its step runs.
 ///
@@ -7,6 +8,8 @@ final class FilePublishing: Feature, ResponseStage {
     private let usage: UsageGate?
     private let shards: (any SampleSink)?
     private let uploads: SampleUploads?
+    /// That of the first file in the shards.
+    private let firstExtension: Mutex<Substring?> = Mutex(nil)
 
     init?(_ context: FeatureContext, _ usage: UsageGate?, _ output: PartOutput?) {
         guard context.hasStep(where: { $0.saving != nil }) else { return nil }
@@ -38,7 +41,7 @@ final class FilePublishing: Feature, ResponseStage {
             return error.verdict
         }
         guard let file else { return nil }
-        let sample = saving.fillsShards ? Self.sample(file, of: response) : nil
+        let sample = saving.fillsShards ? Self.sample(file, of: response, saving) : nil
         let bytes = min(file.size, FileWriter.heldBytesMax)
         attempt.services.beginSinkWait(bytes: bytes)
         defer { attempt.services.endSinkWait(bytes: bytes) }
@@ -47,6 +50,7 @@ final class FilePublishing: Feature, ResponseStage {
                 let saved: SavedFile = try await shards.add(sample)
                 response.noteSavedCopy(saved)
                 uploads?.track(attempt, saved)
+                if let warning = mixedTypes(with: saved) { attempt.gaps.add(warning) }
             } else {
                 response.noteSavedCopy(try await FileWriter.publish(file))
             }
@@ -56,15 +60,32 @@ final class FilePublishing: Feature, ResponseStage {
         }
     }
 
+    private func mixedTypes(with file: SavedFile) -> CrawlWarning? {
+        let own: Substring = file.path.drop { $0 != "." }
+        let first: Substring = firstExtension.withLock { first in
+            first = first ?? own
+            return first ?? own
+        }
+        guard own != first, let shard = file.sample?.shard else { return nil }
+        return CrawlWarning(
+            "tar_types_mixed", example: file.path,
+            cause:
+                "the files in \(shard) have several extensions (\(first), \(own)), and Hugging"
+                + " Face's datasets loads only one")
+    }
+
     /// A list may have one URL in several rows, so there the row gives the key.
-    private static func sample(_ file: SavedFile, of response: borrowing Response) -> TarSample? {
+    private static func sample(_ file: SavedFile, of response: borrowing Response, _ saving: FileSaving)
+        -> TarSample?
+    {
         let url = response.url.href
         let type = response.download.typeField
         let input = ListInput(response.request)
         let identity = input.map { "\($0.line) \($0.textJSON) \($0.columnsJSON)" } ?? url
-        return TarSample(file, identity: identity) { writer in
+        return TarSample(file, identity: identity, memberExtension: saving.memberExtension) { writer in
             writer.field("url", url)
-            writer.field("content_type", type)
+            // A reader that infers its columns' types from the first samples fails after a null.
+            writer.field("content_type", type ?? "")
             guard let input else { return }
             writer.field("input_line", input.line)
             for (name, json) in [("input", input.textJSON), ("input_columns", input.columnsJSON)]

@@ -25,7 +25,7 @@ final class FileStage: Feature, FetchStage, SendStage, ResponseStage, VerdictSta
         let isInScope = attempt.isInScope
         let saving =
             attempt.rules?.savesBeyondScope == true || isInScope
-            ? attempt.rules?.saving(for: context.account) : nil
+            ? attempt.rules?.saving(for: context.account)?.forFetch(of: attempt.page) : nil
         let mayStream = saving.flatMap { _ in
             SavedFileStage.streamingRule(
                 after: usage?.streamingRule(for: attempt), context.politeness.pageRobots[attempt.module])

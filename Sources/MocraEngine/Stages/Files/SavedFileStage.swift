@@ -27,7 +27,8 @@ final class SavedFileStage: Feature {
         init(_ usage: UsageGate?) { self.usage = usage }
 
         func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-            guard let saving = attempt.saver?.saving, !response.isHTML || saving.mayTakePages,
+            guard let saving = attempt.saver?.saving,
+                !response.isHTML || saving.mayTakePages || response.download.savedFile != nil,
                 let choice = saving.choice(for: response)
             else { return .next }
             attempt.ruleCounts += saving.counts(of: choice, at: response.url)
@@ -72,7 +73,8 @@ final class SavedFileStage: Feature {
                 directives.add(header: header.value, productToken: policy.productToken)
             }
             let type: ContentType? = FileSaving.type(
-                declaredAs: ContentType.field(in: headers), head: head)
+                declaredAs: ContentType.field(in: headers), head: head
+            ).type
             // A page may have the directive in its markup.
             return type?.isHTML != true && directives.directive(against: type, at: .now()) == nil
                 && gate(headers, head)

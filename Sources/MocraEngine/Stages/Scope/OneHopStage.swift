@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// Ends a site crawl at the pages that `frontier.one_hop` has admitted from beyond its scope: their links
+/// Ends a site crawl at the linked files and the pages of `frontier.one_hop` beyond its scope: their links
 /// are not followed, and they get only the cookies that their own chain of redirects has set.
 final class OneHopStage: Feature, SendStage, ResponseStage, VerdictStage {
     /// The `meta` key for those cookies. Each line has a URL, a space and a Set-Cookie field.
@@ -8,9 +8,12 @@ final class OneHopStage: Feature, SendStage, ResponseStage, VerdictStage {
     private static let cookieBytesMax: Int = 16 << 10
 
     private let context: FeatureContext
+    /// False if only files are fetched. Assets are then none of this stage's concern.
+    private let takesPages: Bool
 
     init?(_ context: FeatureContext) {
-        guard context.urlRules.links.takesOneHop else { return nil }
+        takesPages = context.urlRules.links.takesOneHop
+        guard takesPages || context.urlRules.links.linkedFiles != nil else { return nil }
         self.context = context
     }
 
@@ -53,13 +56,14 @@ final class OneHopStage: Feature, SendStage, ResponseStage, VerdictStage {
             return verdict
         }
         // Assets are part of the page.
-        let assets = attempt.output.listedRequests.filter { $0.node == SiteAsset.key }
+        let assets = attempt.output.listedRequests.filter { takesPages && $0.node == SiteAsset.key }
         attempt.output = attempt.output.replacing(requests: assets, keepsLinks: false)
         return verdict
     }
 
     private func isBeyondScope(_ attempt: Attempt) -> Bool {
-        !attempt.page.isStart && context.modules[attempt.module].isSiteCrawl
+        !attempt.page.isStart && (takesPages || attempt.page.nodeIndex == 0)
+            && context.modules[attempt.module].isSiteCrawl
             && !context.isInScope(attempt.url, module: attempt.module, isSeed: true)
     }
 }
