@@ -219,7 +219,7 @@ enum ClusterKeys {
             "Once a shard's journal has this size, its next owner keeps a copy, so that a takeover is quick."
                 + " With -, no node does."),
         ConfigurationKey(
-            "raft.max_command_version", .node, .optionalNumber(\.raft.maxCommandVersion, 1...255, .count),
+            "raft.max_command_version", .node, .optionalNumber(\.raft.maxCommandVersion, 8...255, .count),
             "Stops the cluster from rising above this command version, so that an upgrade can be rolled back."
         ),
     ]

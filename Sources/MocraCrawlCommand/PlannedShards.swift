@@ -37,8 +37,6 @@ extension CrawlPlan {
                 "the files go to the shards: omit --save"
             } else if module != nil {
                 "the \(moduleFlag) file defines the crawl, so use --save DIR for its files"
-            } else if let place, place.commandVersion < 8 {
-                "tar shards need command version 8 in the cluster: finish upgrading its nodes"
             } else if let place, DataKeys.key(for: "\(place.lists)/shard.tar") != nil {
                 "tar shards cannot wait in the node's encrypted directory: use --save"
             } else {

@@ -59,7 +59,7 @@ struct AccountIsolationTests {
     func olderClustersStoreNothingNew() {
         var machines = [ControlMachine(), ControlMachine()]
         for (index, account) in ["acme", nil].enumerated() {
-            _ = machines[index].apply(.raiseVersion(to: CommandVersion.accounts))
+            _ = machines[index].apply(.raiseVersion(to: CommandVersion.isolation - 1))
             Self.renew(&machines[index])
             var run = Self.run("1", of: account)
             run.summary = account

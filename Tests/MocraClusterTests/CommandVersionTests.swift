@@ -17,15 +17,29 @@ struct CommandVersionTests {
 
     @Test("a cluster's protocol version cannot rise above that of its oldest member")
     func oldestMemberDecides() {
-        var machine = machine([1: 2, 2: 3, 3: 1])
-        #expect(!machine.permits(.raiseVersion(to: 2), members: [1, 2, 3]))
+        var machine = machine([1: 9, 2: 10, 3: 8])
+        #expect(!machine.permits(.raiseVersion(to: 9), members: [1, 2, 3]))
         _ = machine.apply(.expire(member: 3, renewals: 1))
-        #expect(!machine.permits(.raiseVersion(to: 2), members: [1, 2, 3]), "a member that is down counts")
-        #expect(!machine.permits(.raiseVersion(to: 2), members: [1, 2, 4]), "4 has never reported")
-        #expect(!machine.permits(.raiseVersion(to: 2), members: []))
-        #expect(machine.permits(.raiseVersion(to: 2), members: [1, 2]))
-        #expect(!machine.permits(.raiseVersion(to: 3), members: [1, 2]))
-        #expect(machine.permits(.setPaused(scope: "namespace", isPaused: true), members: [1, 2, 3]))
+        #expect(!machine.permits(.raiseVersion(to: 9), members: [1, 2, 3]), "a member that is down counts")
+        #expect(!machine.permits(.raiseVersion(to: 9), members: [1, 2, 4]), "4 has never reported")
+        #expect(!machine.permits(.raiseVersion(to: 9), members: []))
+        #expect(machine.permits(.raiseVersion(to: 9), members: [1, 2]))
+        #expect(!machine.permits(.raiseVersion(to: 10), members: [1, 2]))
+    }
+
+    @Test("beside a running member from before the previous release, a node only reports its version")
+    func olderRunningMemberHoldsWorkBack() {
+        var machine = machine([1: 9, 2: 7])
+        let pause = ControlCommand.setPaused(scope: "namespace", isPaused: true)
+        #expect(machine.versionProblem?.contains("0.7.0") == true)
+        #expect(!machine.permits(pause, members: [1, 2]))
+        #expect(!machine.permits(.raiseVersion(to: CommandVersion.oldest), members: [1, 2]))
+        #expect(machine.permits(.expire(member: 2, renewals: 1), members: [1, 2]))
+        _ = machine.apply(.expire(member: 2, renewals: 1))
+        #expect(machine.commandVersion(understoodBy: [1, 2, 3]) == CommandVersion.oldest)
+        _ = machine.apply(.raiseVersion(to: CommandVersion.oldest))
+        #expect(machine.versionProblem == nil)
+        #expect(machine.permits(pause, members: [1, 2]))
     }
 
     @Test("a cluster's protocol version never decreases")

@@ -27,19 +27,12 @@ struct ShardBatchReportTests {
     }
 
     @Test func `a batch of shard status reports survives encoding and decoding`() throws {
-        let decoded = try #require(try ShardBatchReport.decode(try ShardBatchReport.encode(Self.reports)))
+        let decoded = try ShardBatchReport.decode(try ShardBatchReport.encode(Self.reports))
         func json(_ reports: [ShardBatchReport]) throws -> Data {
             try NodeFiles.encoder.encode((0..<3).map { position in reports.map { $0.report(at: position) } })
         }
         #expect(try json(decoded) == json(Self.reports))
         #expect(decoded.map { $0.report(at: 0).part?.observation.isIdle } == [nil, true])
-    }
-
-    @Test
-    func `a shard status report in an earlier version's JSON is not misread as the binary batch format`()
-        throws
-    {
-        #expect(try ShardBatchReport.decode(Array(try JSONEncoder().encode([ShardReport(shard: 0)]))) == nil)
     }
 
     @Test func `corrupted shard status reports do not crash the decoder`() throws {

@@ -13,15 +13,19 @@ package struct ControlClient: Sendable {
     /// Returns once the local replica has applied the command.
     @discardableResult
     package func send(_ command: ControlCommand) async throws(ClusterError) -> ControlResult {
-        if command.version > CommandVersion.initial {
-            let members = raft.status.members.map(\.id)
-            guard replica.read({ $0.permits(command, members: members) }) else {
-                throw .configuration(
-                    "this needs command version \(command.version): finish upgrading the cluster's nodes")
-            }
+        let members = raft.status.members.map(\.id)
+        guard replica.read({ $0.permits(command, members: members) }) else {
+            try checkVersion()
+            throw .configuration(
+                "this needs command version \(command.version): finish upgrading the cluster's nodes")
         }
         return try ControlCodec.decode(
             try await propose(.control, ControlCodec.json(command), version: command.version))
+    }
+
+    /// Throws until the cluster has reached `CommandVersion.oldest`.
+    package func checkVersion() throws(ClusterError) {
+        if let problem = replica.read(\.versionProblem) { throw .unavailable(problem) }
     }
 
     private func propose(

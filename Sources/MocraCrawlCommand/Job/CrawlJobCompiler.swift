@@ -137,10 +137,6 @@ package struct CrawlJobCompiler: JobCompiler {
         if let refusal = JobPolicy.apply(job.plan, to: place.configuration).refusals.first {
             throw JobRefusal(refusal)
         }
-        // Older nodes would ignore it.
-        if job.plan.keepsNoindex == true, place.commandVersion < 8 {
-            throw upgrade(to: 8, for: "--keep-noindex")
-        }
         try checkChanges(to: configuration(of: job.plan, in: place), in: place)
     }
 
@@ -209,10 +205,6 @@ package struct CrawlJobCompiler: JobCompiler {
             throw JobRefusal("a run on a node keeps its outputs and its kind: omit \(option.flag)")
         }
         guard requested.movedCrawl == nil else { throw JobRefusal("moved_crawl: only a new run takes it") }
-        let hasSeeds = !requested.urls.isEmpty || !requested.from.isEmpty || requested.plan.sitemap
-        guard place.commandVersion >= 7 || !hasSeeds && requested.plan.watchedPaths.isEmpty else {
-            throw JobRefusal("new seeds and lists need command version 7 in the cluster: finish upgrading it")
-        }
         _ = try requested.maxTimeMs()
         let before = try Stored(earlier)
         var changes = requested

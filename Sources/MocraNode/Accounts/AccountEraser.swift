@@ -43,8 +43,8 @@ struct AccountEraser: Sendable {
 
     func erase(_ call: APICall) async throws -> APIResponse {
         if let control = node.cluster?.control {
-            try control.requireAccountSupport()
             try await control.client.raft.readBarrier()
+            try control.client.checkVersion()
         }
         guard !call.isFromPeer else {
             return try .json(try await eraseOnThisNode(try await node.runIndex.ids(in: scope)))

@@ -11,7 +11,7 @@ struct AccountGuard: Sendable {
         protected.handle = { call in
             if call.caller.accounts.isBound {
                 // An older member would ignore the key's accounts in a forwarded request.
-                try node.cluster?.control.requireAccountSupport()
+                try node.cluster?.control.client.checkVersion()
                 if route.scope == .run { try await checkRun(call) }
             }
             return try await route.handle(call)

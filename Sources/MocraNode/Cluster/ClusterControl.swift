@@ -49,20 +49,6 @@ struct ClusterControl: RunDispatcher {
             ? earlier : nil
     }
 
-    private var supportsAccounts: Bool { client.replica.read(\.commandVersion) >= CommandVersion.accounts }
-
-    func requireAccountSupport() throws(APIError) { try require(CommandVersion.accounts, for: "accounts") }
-
-    func supports(_ version: UInt8) -> Bool { client.replica.read(\.commandVersion) >= version }
-
-    /// - Parameter feature: A noun in the plural.
-    func require(_ version: UInt8, for feature: String) throws(APIError) {
-        guard client.replica.read(\.commandVersion) < version else { return }
-        throw APIError(
-            503, "command_version", "\(feature) need command version \(version) in the cluster",
-            hint: "finish upgrading its nodes; see mocra cluster status", retryAfterS: 2)
-    }
-
     func unfinishedRuns(of module: String) -> Int {
         client.replica.read { $0.runs.open.count { $0.isUnfinished && $0.versions[module] != nil } }
     }
@@ -88,9 +74,7 @@ struct ClusterControl: RunDispatcher {
 
     private func submit(_ record: RunRecord, _ order: RunOrder) async throws(NodeError) -> RunRecord {
         let limits = manager.setup.configuration.limits
-        var run = ControlRun(record, manager)
-        // An older member that gets the repeated request looks for the key as it was given.
-        if !supportsAccounts { run.idempotencyKey = record.idempotencyKey }
+        let run = ControlRun(record, manager)
         let deadline = LoopInstant.now().advanced(byMs: RunManager.roomMs)
         while true {
             let command = ControlCommand.submit(
@@ -139,19 +123,13 @@ struct ClusterControl: RunDispatcher {
             try await manager.resume(id, changing: change)
             return try await waitForReport(after: run)
         }
-        try require(CommandVersion.resumes, for: "resumed runs")
-        let record = try ended.resumed(change)
-        let command: ControlCommand =
-            supports(CommandVersion.steering)
-            ? .change(run, to: record, .resumes) : .resume(run, with: record)
-        guard try await send(command) == .done else {
+        guard try await send(.change(run, to: try ended.resumed(change), .resumes)) == .done else {
             throw NodeError.state("run \(id) has just been resumed or cancelled")
         }
     }
 
     /// Gives a run another job. If one node has the run, it must be this one.
     func change(_ id: String, _ change: RunChange) async throws {
-        try require(CommandVersion.steering, for: "changes to a job")
         while true {
             let (run, record) = try known(id)
             let changed = try record.changed(change)
@@ -160,7 +138,7 @@ struct ClusterControl: RunDispatcher {
                 return try await waitForReport(after: run)
             }
             let amends =
-                run.isSharded == true && run.phase == .active && supports(CommandVersion.amendments)
+                run.isSharded == true && run.phase == .active
                 && NodeJob.isAddition(changed.job, to: record.job)
             // The command fails if the run has started or ended meanwhile.
             if try await send(.change(run, to: changed, amends ? .amends : .keepsPhase)) == .done { return }
@@ -169,7 +147,6 @@ struct ClusterControl: RunDispatcher {
     }
 
     func stop(_ id: String) async throws {
-        try require(CommandVersion.steering, for: "stopped runs")
         while true {
             let (run, record) = try known(id)
             guard record.isStopped != true else { return }

@@ -50,6 +50,7 @@ struct ClusterReport: Sendable {
     private let fault: ControlNode.Fault?
     private let unsuitable: [MemberID: String]
     private let commandVersion: UInt8
+    private let versionProblem: String?
     private let nodes: [MemberID: ControlNode]
     private let activeRuns: [MemberID: Int]
     private let unplacedRuns: Int
@@ -64,6 +65,7 @@ struct ClusterReport: Sendable {
         let (nodes, open) = client.replica.read { ($0.nodes, $0.runs.open) }
         self.nodes = nodes
         (shards, commandVersion) = client.replica.read { ($0.shards, $0.commandVersion) }
+        versionProblem = client.replica.read(\.versionProblem)
         let owners = open.filter { $0.phase == .active }.compactMap(\.owner)
         activeRuns = Dictionary(owners.map { ($0, 1) }, uniquingKeysWith: +)
         unplacedRuns = open.count { $0.phase == .queued }
@@ -137,6 +139,9 @@ struct ClusterReport: Sendable {
                 guard commandVersion > CommandVersion.initial, !member.isHealthy else { return nil }
                 return "node \(member.name) has never reported, and \(uses): upgrade the node or remove it"
             }
+            if let versionProblem, reported < CommandVersion.oldest, nodes[member.id]?.isLive == true {
+                return "node \(member.name) reports command version \(reported): \(versionProblem)"
+            }
             guard reported < commandVersion else { return nil }
             return "node \(member.name) reports command version \(reported), but \(uses) and cannot go back"
         }
@@ -154,7 +159,7 @@ struct ClusterReport: Sendable {
             return "this node is not a member of a cluster: see mocra cluster status"
         }
         if status.leader == nil { return "the cluster has no leader, or this node cannot reach it" }
-        return hasLease ? nil : "this node does not hold its lease"
+        return hasLease ? nil : versionProblem ?? "this node does not hold its lease"
     }
 
     var health: NodeHealth.Component {

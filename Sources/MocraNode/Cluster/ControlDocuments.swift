@@ -110,10 +110,6 @@ extension RunRecord {
 }
 
 extension ControlCommand {
-    static func resume(_ run: ControlRun, with record: RunRecord) -> ControlCommand {
-        .resume(run: run.id, epoch: run.epoch, record: json(record))
-    }
-
     static func stop(_ run: ControlRun, _ record: RunRecord) -> ControlCommand {
         // Shards may still have items to deliver, for which they need a coordinator.
         let endsAtOnce = run.isSharded != true || record.starts == 0

@@ -48,11 +48,9 @@ final class FaultWatch: Sendable {
             manager.log.info("this node can work again")
         }
         guard let member = client.raft.status.memberID, client.raft.status.leader != nil else { return }
-        let (version, known) = client.replica.read { ($0.commandVersion, $0.nodes[member]) }
-        let command = ControlCommand.setFault(member: member, fault: found)
-        guard version >= command.version, let known, known.fault != found else { return }
+        guard let known = client.replica.read({ $0.nodes[member] }), known.fault != found else { return }
         // The next check tries again.
-        _ = try? await client.send(command)
+        _ = try? await client.send(.setFault(member: member, fault: found))
     }
 
     /// Whether a network outage has lasted `outageMaxMs`. A shorter one is cheaper to wait out, because a run

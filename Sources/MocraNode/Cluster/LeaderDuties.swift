@@ -73,7 +73,10 @@ actor LeaderDuties {
         }
         // This node's report is outdated if it has just restarted with an older build or a limit.
         let version = min(understood, ownVersion)
-        guard version > used, try await client.send(.raiseVersion(to: version)) == .done else { return }
+        guard version > used else { return }
+        // A replica that lags may not know an older member yet. `send` checks the members again.
+        try await client.raft.readBarrier()
+        guard try await client.send(.raiseVersion(to: version)) == .done else { return }
         log.info("all nodes understand command version \(version), and the cluster now uses it")
     }
 

@@ -11,6 +11,9 @@ final class NodeLease: Sendable {
         /// When the last confirmed renewal was sent.
         var renewedAt: LoopInstant?
         var validUntil = LoopInstant(nanoseconds: 0)
+        var wasAcquired = false
+        /// The renewals so far that only reported the node's version.
+        var reports = 0
     }
 
     private let client: ControlClient
@@ -25,14 +28,18 @@ final class NodeLease: Sendable {
     var validUntil: LoopInstant { state.withLock { $0.validUntil } }
     var isValid: Bool { .now() < validUntil }
 
-    /// Whether a renewal has ever been applied here, which shows that the replica has caught up.
-    var wasAcquired: Bool { state.withLock { $0.renewedAt != nil } }
+    /// Whether the node has ever held its lease, which shows that the replica has caught up.
+    var wasAcquired: Bool { state.withLock { $0.wasAcquired } }
 
     /// Renews four times per term, and whenever the node's profile or availability changes.
+    ///
+    /// Below `CommandVersion.oldest`, a renewal only reports the node's version, and gives it no lease.
     func renewIfDue(acceptsRuns: Bool) async {
         let status = client.raft.status
         guard let member = status.memberID, status.leader != nil else { return }
-        let profile = ControlNode.Profile(manager.setup, version: client.replica.read(\.commandVersion))
+        let problem = client.replica.read(\.versionProblem)
+        let acceptsRuns = acceptsRuns && problem == nil
+        let profile = ControlNode.Profile(manager.setup, hasNewFields: problem == nil)
         let known = client.replica.read { $0.nodes[member] }
         let sentAt = LoopInstant.now()
         let ageMs = state.withLock { $0.renewedAt?.milliseconds(to: sentAt) }
@@ -47,9 +54,19 @@ final class NodeLease: Sendable {
             wallClockMs: WallClockInstant.now().milliseconds)
         // The next tick retries, and health reports the missing lease.
         guard (try? await client.send(command)) == .done else { return }
+        if let problem {
+            let reports = state.withLock { state in
+                state.renewedAt = sentAt
+                state.reports += 1
+                return state.reports
+            }
+            // A new cluster has raised its version before the second renewal.
+            if reports == 2 { manager.log.warning("\(problem)") }
+            return
+        }
         // The leader waits a full term from when it applied the renewal. The margin covers clock drift.
         let validUntil = sentAt.advanced(byMs: Int(profile.leaseMs * 8 / 10))
-        state.withLock { $0 = State(renewedAt: sentAt, validUntil: validUntil) }
+        state.withLock { $0 = State(renewedAt: sentAt, validUntil: validUntil, wasAcquired: true) }
         await manager.extendLease(to: validUntil, of: member, client.replica)
     }
 
@@ -64,8 +81,8 @@ final class NodeLease: Sendable {
 }
 
 extension ControlNode.Profile {
-    /// - Parameter version: The cluster's command version. Older members would drop newer fields.
-    fileprivate init(_ setup: NodeSetup, version: UInt8) {
+    /// - Parameter hasNewFields: False while older members, which would drop those, may be running.
+    fileprivate init(_ setup: NodeSetup, hasNewFields: Bool) {
         self.init(name: setup.nodeID)
         let configuration = setup.configuration
         capacity = configuration.crawler.taskConcurrency
@@ -74,13 +91,13 @@ extension ControlNode.Profile {
         retentionMs = Int64(configuration.store.runsKeptMs)
         commandVersion = CommandVersion.allowed(by: configuration.raft)
         if configuration.raft.shards > 0 { shards = configuration.raft.shards }
-        if version >= CommandVersion.votes {
+        if hasNewFields {
             suffixList =
                 PublicSuffixes.digest.map { String($0, radix: 16) } ?? "libpsl \(PublicSuffixes.builtInTime)"
         }
         for module in setup.modules {
             modules[module.name] = ControlNode.Module(module)
-            if module.traits.locksPerAccount, version >= CommandVersion.isolation {
+            if module.traits.locksPerAccount, hasNewFields {
                 modules[module.name]?.locksPerAccount = true
             }
         }

@@ -209,7 +209,6 @@ struct RunAligner {
             report.hasStarted = false
         }
         if phase == .queued, manager.grants?.givenUp.contains(id) == true { report.hasStarted = false }
-        if replica.read(\.commandVersion) < CommandVersion.steering { report.isKept = nil }
         return report == run.report ? nil : .report(id: id, epoch: epoch, report)
     }
 

@@ -60,9 +60,6 @@ struct JobMove {
     private func obstacle(to record: RunRecord, _ outputs: JobOutputs?, _ control: ClusterControl) throws
         -> String?
     {
-        guard control.supports(CommandVersion.steering) else {
-            return "a move needs command version \(CommandVersion.steering) in the cluster"
-        }
         guard record.starts > 0, try control.known(record.id).run.isOnOneNode else {
             return "it has not started"
         }

@@ -115,8 +115,6 @@ struct JobRoutes: RouteGroup {
         if let reason = await health.refusal(of: order.modules) {
             throw APIError(503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
         }
-        // An older member would drop the job from the run's record.
-        try cluster?.control.require(CommandVersion.jobs, for: "jobs")
         let id = Self.identifiers.next()
         order.id = id
         var record = RunRecord(order, id: id)

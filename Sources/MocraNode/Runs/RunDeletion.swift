@@ -48,7 +48,6 @@ struct RunDeletion: Sendable {
         try await check(
             id, forPeers, isForced: try RunRoutes.isForced(call), isResumable: record.state != .cancelled)
         if let control = node.cluster?.control {
-            try control.require(CommandVersion.steering, for: "deletions of runs")
             guard try await control.client.send(.erase(runs: [id])) == .done else {
                 throw Self.unfinished(id)
             }

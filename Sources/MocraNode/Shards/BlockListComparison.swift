@@ -9,7 +9,6 @@ struct BlockListComparison {
     private var shards: [Int: (node: String, digest: UInt64)] = [:]
 
     mutating func observe(_ reports: [ShardReport], in state: ControlMachine) {
-        guard state.commandVersion >= CommandVersion.blockDigests else { return }
         for report in reports where report.isOpen {
             guard let part = report.part, part.isRunning, part.spending != nil,
                 let owner = state.shards?.shards[report.shard].owner, let node = state.nodes[owner]

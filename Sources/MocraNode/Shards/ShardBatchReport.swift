@@ -40,10 +40,9 @@ struct ShardBatchReport: Sendable {
         return writer.bytes
     }
 
-    /// Nil for the response of an earlier version, which does not know batches.
-    static func decode(_ bytes: [UInt8]) throws -> [ShardBatchReport]? {
+    static func decode(_ bytes: [UInt8]) throws -> [ShardBatchReport] {
         var reader = unsafe RowReader(bytes.span.bytes)
-        guard try reader.byte() == 1 else { return nil }
+        guard try reader.byte() == 1 else { throw ClusterError.unavailable("a report has an unknown format") }
         var reports: [ShardBatchReport] = []
         while !reader.isAtEnd {
             var report = ShardBatchReport(shard: try reader.count())

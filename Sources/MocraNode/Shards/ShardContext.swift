@@ -77,8 +77,6 @@ final class ShardContext: Sendable {
     /// Nil until the cluster has this node's number of shards.
     var table: ShardTable? { client.replica.read(\.shards).flatMap { $0.shards.count == count ? $0 : nil } }
 
-    var tracksEpochs: Bool { client.replica.read(\.commandVersion) >= CommandVersion.faults }
-
     /// Nil if no sink keeps output on this node's disk, and no job can bring one.
     private var outputWriter: OutputWriter? {
         let sinks = manager.setup.usedSinks.map(\.sink).filter { $0.isLocal || $0.format == "warc" }
@@ -110,12 +108,6 @@ final class ShardContext: Sendable {
 
     /// Records how far journals reach, so that a shorter one is known to have lost records.
     func report(_ progress: [JournalCommand.Progress]) async throws(ClusterError) {
-        guard tracksEpochs else {
-            for each in progress {
-                try await client.send(.shards(.progress(shard: each.shard, sequence: each.sequence)))
-            }
-            return
-        }
         try await client.send(.journal(.advance(progress)))
     }
 

@@ -19,8 +19,7 @@ struct ShardHeirs {
 
     /// Names the node that would get each large shard of this one.
     func appoint(for open: [OpenShard]) async {
-        guard let member = context.client.raft.status.memberID, let shards = context.table?.shards,
-            context.client.replica.read(\.commandVersion) >= CommandVersion.steering
+        guard let member = context.client.raft.status.memberID, let shards = context.table?.shards
         else { return }
         let bytesMin = context.manager.setup.configuration.raft.followBytes ?? .max
         // A snapshot shortens the journal for a while, which must not dismiss its heir.

@@ -122,18 +122,14 @@ actor ShardHost {
     }
 
     private func reportProgress() async {
-        var rounds = 0
         // The sleep fails only when the task is cancelled.
         while (try? await Task.sleep(for: .milliseconds(Self.progressMs))) != nil {
-            rounds += 1
-            // Clusters of the first version need a command for each shard.
-            guard context.tracksEpochs || rounds.isMultiple(of: 15) else { continue }
             guard let shards = context.table?.shards else { continue }
             let open = await openShards
             await heirs.appoint(for: open)
             let changed = open.map(\.progress).filter {
                 let known = shards[$0.shard].history
-                return known.sequence != $0.sequence || context.tracksEpochs && known.epoch != $0.epoch
+                return known.sequence != $0.sequence || known.epoch != $0.epoch
             }
             // The next report makes up for a lost one.
             if !changed.isEmpty { try? await context.report(changed) }
@@ -165,11 +161,6 @@ actor ShardHost {
         guard let count = context.client.replica.read({ $0.shards?.shards.count }) else {
             let key = (0..<32).map { _ in UInt8.random(in: 0...255) }
             let own = context.manager.orders.all
-            // A new cluster raises its version within moments, and must not lose these overrides meanwhile.
-            let isReady = context.client.replica.read(\.commandVersion) >= CommandVersion.domains
-            let mayRaise =
-                CommandVersion.allowed(by: context.manager.setup.configuration.raft) >= CommandVersion.domains
-            if !isReady, mayRaise, own.keys.contains(where: { $0.hasPrefix("*.") }) { return false }
             // The next tick tries again.
             guard (try? await context.client.send(.shards(.create(count: context.count, key: key)))) == .done
             else { return false }
@@ -214,12 +205,6 @@ actor ShardHost {
     /// Returns once the cluster has stored the override. Other nodes apply it at their next tick.
     func setOverride(_ order: HostOrder, for host: String) async throws {
         let command = ShardCommand.override(host: host, order: order.isEmpty(at: .now()) ? nil : order)
-        guard ControlCommand.shards(command).version <= context.client.replica.read(\.commandVersion) else {
-            throw APIError(
-                503, "command_version",
-                "an override for a domain needs command version \(CommandVersion.domains)",
-                hint: "finish upgrading the cluster's nodes; see mocra cluster status", retryAfterS: 2)
-        }
         switch try await context.client.send(.shards(command)) {
         case .done: await applyOverrides()
         case .queueFull:

@@ -145,16 +145,8 @@ struct ShardPeers: Sendable {
         let request = (try? JSONEncoder().encode(ShardPoll(batch: polls))).map { [Call.poll.rawValue] + $0 }
         return await gather(polls.count) { member in
             let response = try await client.raft.call(member, request ?? [], timeoutMs: Self.pollTimeoutMs)
-            if let shards = try ShardBatchReport.decode(response) {
-                return polls.indices.map { position in shards.map { $0.report(at: position) } }
-            }
-            // The node has an earlier version.
-            return await withTaskGroup(of: (Int, [ShardReport]?).self) { group in
-                for (position, poll) in polls.enumerated() {
-                    group.addTask { (position, try? await ask(poll, of: member)) }
-                }
-                return await group.reduce(into: polls.map { _ in [] }) { $0[$1.0] = $1.1 ?? [] }
-            }
+            let shards = try ShardBatchReport.decode(response)
+            return polls.indices.map { position in shards.map { $0.report(at: position) } }
         }
     }
 

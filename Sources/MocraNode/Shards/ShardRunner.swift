@@ -191,7 +191,7 @@ actor ShardRunner {
             begin { runner in
                 await runner.close(grace: Self.handoverGrace)
                 // A successor that has caught up must not find a shorter journal.
-                if runner.context.tracksEpochs { try await runner.context.report([shard.progress]) }
+                try await runner.context.report([shard.progress])
                 try await runner.release(as: member, epoch: shard.epoch)
             }
         } else {
@@ -350,8 +350,7 @@ actor ShardRunner {
         let result = try await context.client.send(.shards(.acquire(shard: index, member: member)))
         guard case .acquired(let epoch) = result else { return }
         try await BlockingCall.complete { () throws(JournalError) in try journal.acquire(epoch) }
-        // Nodes of the first version would ignore the base.
-        if !wasHandedOver, context.tracksEpochs {
+        if !wasHandedOver {
             try await BlockingCall.complete { try ShardStore.raiseLinkBase(in: journal) }
         }
         let writers = try await context.takeOverOutput(in: journal, wasHandedOver: wasHandedOver)

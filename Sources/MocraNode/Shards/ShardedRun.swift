@@ -297,11 +297,7 @@ struct ShardedRun {
     @discardableResult
     private func report(_ phase: ControlRun.Phase) async -> Bool {
         var report = ControlRun.Report(record, phase: phase, waitsFor: nil)
-        if record.state == .completed,
-            context.client.replica.read(\.commandVersion) >= CommandVersion.amendments
-        {
-            report.amendments = takenAmendments
-        }
+        if record.state == .completed { report.amendments = takenAmendments }
         // The caller reports again.
         return
             (try? await context.client.send(

@@ -57,9 +57,6 @@ struct NodeStreams: Sendable {
 
     private var sharded: ShardedStreams? { shards.map { ShardedStreams(context: $0.context, gate: gate) } }
 
-    /// Whether every node that shares the topic can read a batch of tasks. A standalone node assumes so.
-    var readsBatches: Bool { sharded?.schedulesTasks ?? true }
-
     /// Errors: `noModule`, and `state` for a module that takes no stream.
     func options(of module: String) throws(NodeError) -> TaskStreamOptions {
         let modules = manager.modulesByName

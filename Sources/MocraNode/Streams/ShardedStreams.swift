@@ -18,19 +18,11 @@ struct ShardedStreams: Sendable {
 
     private var replica: ControlReplica { context.client.replica }
 
-    var schedulesTasks: Bool { replica.read(\.commandVersion) >= CommandVersion.scheduledTasks }
-
     /// Stores each task in its shard. Shards that are full or stay unavailable leave their tasks out.
     func add(_ tasks: [StreamTask], to name: NodeStreams.Name, reportsRefusals: Bool) async throws
         -> NodeStreams.Receipt
     {
         let deadline = LoopInstant.now().advanced(byMs: Self.waitMs)
-        let hasDetails = schedulesTasks
-        guard hasDetails || tasks.allSatisfy({ $0.priority == 0 && $0.notBefore == nil }) else {
-            throw NodeStreams.unavailable(
-                "priority and not_before need command version \(CommandVersion.scheduledTasks) in the cluster"
-            )
-        }
         var verdicts = [TaskVerdict?](repeating: nil, count: tasks.count)
         var left = tasks.indices.map {
             (index: $0, shard: TaskKey(id: tasks[$0].id).shard(of: context.count))
@@ -45,8 +37,7 @@ struct ShardedStreams: Sendable {
             }
             let groups = Dictionary(grouping: round, by: \.shard).mapValues { $0.map(\.index) }
             let call = TaskCall(
-                run: run, reportsRefusals: reportsRefusals, groups: groups.mapValues { $0.map { tasks[$0] } },
-                hasDetails: hasDetails)
+                run: run, reportsRefusals: reportsRefusals, groups: groups.mapValues { $0.map { tasks[$0] } })
             var (replies, problem) = (await send(call), String?.none)
             left.removeFirst(round.count)
             for (shard, indices) in groups {
@@ -107,9 +98,7 @@ struct ShardedStreams: Sendable {
 
     /// The stream's run, which is started or reopened if need be.
     private func activeRun(_ name: NodeStreams.Name, until deadline: LoopInstant) async throws -> String {
-        guard replica.read(\.commandVersion) >= CommandVersion.streams else {
-            throw NodeStreams.unavailable("the cluster needs command version \(CommandVersion.streams)")
-        }
+        if let problem = replica.read(\.versionProblem) { throw NodeStreams.unavailable(problem) }
         while true {
             let (run, freeKey) = try await standingRun(name)
             var problem = "its run is still starting or ending"

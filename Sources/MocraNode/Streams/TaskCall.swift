@@ -20,19 +20,17 @@ struct TaskCall: Sendable {
     let reportsRefusals: Bool
     /// By shard.
     var groups: [Int: [StreamTask]]
-    /// Whether tasks carry their priority, start time and problem. Needs `CommandVersion.scheduledTasks`.
-    var hasDetails: Bool
 
     var bytes: [UInt8] {
         var writer = RowWriter(capacity: 4_096)
         writer.text(run)
-        writer.byte((reportsRefusals ? 1 : 0) | (hasDetails ? 2 : 0))
+        // The second bit says that tasks carry their priority, start time and problem.
+        writer.byte(reportsRefusals ? 3 : 2)
         for (shard, tasks) in groups {
             writer.number(shard)
             writer.number(tasks.count)
             for task in tasks {
                 for text in [task.id, task.url, task.metaJSON] { writer.text(text) }
-                guard hasDetails else { continue }
                 writer.signed(Int64(task.priority))
                 writer.signed(task.notBefore?.milliseconds ?? 0)
                 writer.text(task.problem ?? "")
@@ -93,18 +91,16 @@ extension TaskCall {
     init(_ bytes: [UInt8]) throws(RowError) {
         var reader = unsafe RowReader(bytes.span.bytes)
         let (run, flags) = (try reader.text(), try reader.byte())
-        self.init(run: run, reportsRefusals: flags & 1 != 0, groups: [:], hasDetails: flags & 2 != 0)
+        self.init(run: run, reportsRefusals: flags & 1 != 0, groups: [:])
         while !reader.isAtEnd {
             let shard = try reader.count()
             for _ in 0..<(try reader.count()) {
                 var task = StreamTask(
                     id: try reader.text(), url: try reader.text(), metaJSON: try reader.text())
-                if hasDetails {
-                    task.priority = Int(try reader.signed())
-                    let (startMs, problem) = (try reader.signed(), try reader.text())
-                    task.notBefore = startMs == 0 ? nil : WallClockInstant(milliseconds: startMs)
-                    task.problem = problem.isEmpty ? nil : problem
-                }
+                task.priority = Int(try reader.signed())
+                let (startMs, problem) = (try reader.signed(), try reader.text())
+                task.notBefore = startMs == 0 ? nil : WallClockInstant(milliseconds: startMs)
+                task.problem = problem.isEmpty ? nil : problem
                 groups[shard, default: []].append(task)
             }
         }

@@ -35,10 +35,7 @@ PICTURES = os.environ.pop("MOCRA_PICTURES", "")
 
 
 def cluster_with(lab: Lab, config: Config | None = None) -> Cluster:
-    cluster = lab.cluster(3, merged(base_config(lab), config))
-    for node in cluster.nodes:
-        wait_until("the new command version", lambda node=node: node.status()["command_version"] > 1)
-    return cluster
+    return lab.cluster(3, merged(base_config(lab), config))
 
 
 def check_isolation_and_erasure(lab: Lab, cluster: Cluster) -> None:
@@ -87,8 +84,6 @@ def test_sharded_cluster(lab: Lab) -> None:
 def member_with(lab: Lab, *configs: Config) -> Node:
     """The only node of a cluster."""
     (node,) = lab.cluster(1, merged(sharing.config(lab), *configs)).nodes
-    wait_until("the new command version", lambda: node.status()["command_version"] > 1)
-    # The node has then renewed its lease under that version.
     node.wait_for_run(node.dispatch("pages", seeds=[lab.origin().url(1)]))
     return node
 
@@ -174,7 +169,6 @@ def test_eviction_and_erasure_of_sharded_runs(lab: Lab) -> None:
 def test_cache_capacity_and_disk_space(lab: Lab) -> None:
     config = merged(base_config(lab), sharing.QUOTAS, {"cache": {"backend": "raft_rocksdb"}})
     (node,) = lab.cluster(1, config).nodes
-    wait_until("the new command version", lambda: node.status()["command_version"] > 1)
     sharing.check_storage_quota(lab, node)
     sharing.check_cache_quota(node)
 
@@ -198,19 +192,6 @@ def test_erasing_invalid_tasks(lab: Lab) -> None:
     assert node.call("DELETE", "/accounts/acme") == {"runs": 0, "task_dead_letters": 1}
     node.stop()
     assert start(node).get("/dlq/messages")["messages"] == [kept]
-
-
-def test_bound_keys_wait_for_the_upgrade(lab: Lab) -> None:
-    cluster = lab.cluster(1, base_config(lab) | {"raft": {"max_command_version": 1}})
-    (node,), fields = cluster.nodes, {"seeds": [lab.origin().url(1)], "idempotency_key": "daily"}
-    run = node.dispatch("pages", account="acme", **fields)
-    assert refusal(Client(node, "acme").request("GET", "/runs")) == (503, "command_version")
-    node.stop()
-    node.configure({"raft": {"max_command_version": None}})
-    node.start()
-    wait_until("the new command version", lambda: Client(node, "acme").get("/runs"))
-    assert node.dispatch("pages", account="acme", **fields) == run
-    assert node.dispatch("pages", account="zeta", **fields) != run
 
 
 def test_broker_tasks(lab: Lab) -> None:

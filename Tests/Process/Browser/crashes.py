@@ -113,27 +113,3 @@ def test_sharded_run(lab: Lab) -> None:
     assert sorted((item["url"], item["title"]) for item in items) == [(url, "Rendered") for url in urls], (
         items
     )
-
-
-def test_routes_wait_for_the_command_version(lab: Lab) -> None:
-    """A node of version 0.2.0 would drop a link's route, and so compute another identity."""
-    script = """if (!location.hash) location.replace('#/home');
-        app.innerHTML = `<h1>${location.hash}</h1><a href=#/next>Next</a>`"""
-    site = Site(lab, {"/": page(script)})
-    config = {"modules": [site_module("app", site.url)], "download_config": {"render": "always"}}
-    cluster = lab.cluster(1, sharded(NATS(lab), 2, config, {"raft": {"max_command_version": 3}}))
-    [node] = cluster.nodes
-
-    def views(version: int) -> tuple[list[str], set[str]]:
-        wait_until("the command version", lambda: node.status()["command_version"] == version)
-        wait_balanced(cluster)
-        run_id = node.dispatch("app")
-        figures = node.wait_for_run(run_id, timeout=180)["figures"]
-        lines = (node.data / "runs" / run_id / "items.jsonl").read_text().splitlines()
-        return sorted(json.loads(line)["title"] for line in lines), warnings({"warnings": []} | figures)
-
-    assert (found := views(3)) == (["#/home"], {"render_hash_routes"}), found
-    node.stop()
-    node.configure({"raft": {"max_command_version": 4}})
-    node.start()
-    assert (found := views(4)) == (["#/home", "#/next"], set()), found

@@ -89,7 +89,6 @@ def test_a_sharded_run_whose_shards_move(lab):
     origin = lab.origin()
     cluster = lab.cluster(3, sharded(NATS(lab), 6, config(origin)))
     wait_balanced(cluster)
-    wait_until("the command version", lambda: cluster.nodes[0].status()["command_version"] >= 5)
 
     def lose_a_node():
         cluster.nodes[1].kill()

@@ -13,10 +13,6 @@ def limited(web, **config):
     return {"modules": [web.module()], "frontier": {"max_pages": 15}, **config}
 
 
-def wait_for_version(node):
-    wait_until("the command version", lambda: node.status()["command_version"] >= 6)
-
-
 def check_resume(web, nodes):
     """Returns the id of the completed run."""
     run = nodes[0].dispatch("pages")
@@ -60,7 +56,6 @@ def test_a_limited_run_continues_in_its_shards(lab):
     web = Web(lab, hosts=4, pages=10)
     cluster = lab.cluster(2, sharded(NATS(lab), 4, limited(web), STEADY_RAFT))
     wait_balanced(cluster)
-    wait_for_version(cluster.nodes[0])
     check_resume(web, cluster.nodes)
     assert local_urls(cluster.nodes) == web.urls()
 
@@ -76,7 +71,6 @@ def test_a_resumed_run_continues_its_manifest(lab, shards):
     for _ in range(2):
         cluster.add().environment = environment(gateway.endpoint)
     cluster.start()
-    wait_for_version(cluster.nodes[0])
     if shards:
         wait_balanced(cluster)
     check_resume(web, cluster.nodes)
@@ -102,7 +96,6 @@ def test_a_sharded_run_warns_while_block_lists_differ(lab):
         write(node, "a.example\nb.example\n" if node is first else "# Reordered\nb.example\na.example\n")
         node.configure({"frontier": {"block_lists": [node.directory / "blocks.txt"]}})
     wait_balanced(cluster.start())
-    wait_for_version(first)
     run = first.dispatch("pages")
     wait_until("pages of all hosts", lambda: first.run(run)["figures"]["pages"] > 100)
     assert not causes()

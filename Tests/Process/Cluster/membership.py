@@ -155,7 +155,7 @@ def test_runs_go_to_nodes_with_their_module_version(lab: Lab) -> None:
 
 
 def test_command_version_waits_for_every_member(lab: Lab) -> None:
-    held = {"raft": {"max_command_version": 1}}
+    held = {"raft": {"max_command_version": 8}}
     cluster = lab.cluster(3, {"modules": [site_module("pages", lab.origin().url(1))]} | held)
 
     def upgrade(node: Node) -> None:
@@ -176,7 +176,7 @@ def test_command_version_waits_for_every_member(lab: Lab) -> None:
     wait_until("its lease to expire", lambda: not cluster.leader().status()["nodes"][2]["live"])
     first.wait_for_run(first.dispatch("pages"))
     newest = versions()[1][0]
-    assert newest > 1 and versions() == (1, [newest, newest, 1])
+    assert newest > 8 and versions() == (8, [newest, newest, 8])
     last.start()
     upgrade(last)
     wait_until("the newest version", lambda: versions() == (newest, [newest] * 3))

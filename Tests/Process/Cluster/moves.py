@@ -36,7 +36,6 @@ def start_cluster(lab, size, *configs):
     for _ in range(size):
         cluster.add().configure(config)
     wait_balanced(cluster.start())
-    wait_until("the command version", lambda: cluster.nodes[0].status()["command_version"] >= 6)
     return cluster
 
 

@@ -15,7 +15,6 @@ SICK = [f"sick{number}.localhost" for number in range(4)]
 def start(lab, config):
     cluster = lab.cluster(1, sharded(NATS(lab), 8, config, STEADY_RAFT))
     wait_balanced(cluster)
-    wait_until("the command version", lambda: cluster.nodes[0].status()["command_version"] >= 6)
     return cluster.nodes[0]
 
 

@@ -3,7 +3,7 @@
 import os
 
 import pytest
-from harness import Cluster, Lab, wait_until
+from harness import Cluster, Lab, Node, site_module, wait_until
 from sharding import NATS, STOPPED, check_exact, sharded, wait_balanced
 from web import Web
 
@@ -42,3 +42,27 @@ def test_rolling_upgrade(lab: Lab) -> None:
     finished = cluster.nodes[0].wait_for_run(run, timeout=300)
     check_exact(finished, web, postgres)
     assert not finished["figures"].get("warnings") and not web.early_requests(DELAY_MS)
+
+
+def test_a_node_names_the_upgrade_step_beside_an_older_member(lab: Lab) -> None:
+    assert lab.options.released, "it needs --released"
+    modules = [site_module("pages", lab.origin().url(1))]
+    cluster = Cluster(lab, {"modules": modules, "raft": {"max_command_version": 7}})
+    for _ in range(3):
+        cluster.add().binary = os.path.abspath(lab.options.released)
+    first, *others = cluster.start().nodes
+
+    def upgrade(node: Node) -> None:
+        node.stop()
+        node.configure({"raft": {"max_command_version": None}})
+        node.binary = lab.binary
+        node.start()
+
+    upgrade(first)
+    wait_until("the step", lambda: "mocra 0.7.0 first" in str(first.status()["warnings"]))
+    assert first.request("POST", "/tasks/dispatch", {"module": "pages"}).status == 503
+    others[0].wait_for_run(others[0].dispatch("pages"))
+    for node in others:
+        upgrade(node)
+    cluster.wait_healthy()
+    first.wait_for_run(first.dispatch("pages"))

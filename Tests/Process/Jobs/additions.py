@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from Accounts.clusters import PICTURES
-from harness import KEY, STEADY_RAFT, Skip, merged, wait_until
+from harness import KEY, Skip, merged, wait_until
 from Jobs.steering import ALL_PLACES, PLACES, start
 from Jobs.support import ACME_KEY, JOBS_KEY, RIVAL_KEY, Fleet, summary
 from serving import Reply
@@ -194,16 +194,6 @@ def test_a_stopping_node_does_not_wait_for_successors_without_a_broker(lab):
     began = time.monotonic()
     assert fleet.nodes[1].stop() == STOPPED
     assert time.monotonic() - began < 28, "the wait for a handover ends after 30 s"
-
-
-@pytest.mark.variants
-def test_a_cluster_below_version_8_restarts_a_job_for_its_seeds(lab):
-    raft, sites = merged(STEADY_RAFT, {"raft": {"max_command_version": 7}}), Sites(lab)
-    fleet = Fleet(lab, ENDLESS, size=1, shards=2, raft=raft)
-    run = start(fleet, sites.url("endless"), "--delay", "50")
-    sites.wait_for_more("endless")
-    change(fleet, run, {"urls": [sites.url("new")], "exclude": "/day/"})
-    assert fleet.nodes[0].wait_for_run(run)["starts"] == 2 and ("new", "/page") in sites.seen
 
 
 @pytest.mark.variants

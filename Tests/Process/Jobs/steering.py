@@ -188,7 +188,7 @@ def test_a_job_moves_from_its_node_to_the_shards_with_its_outputs(lab):
     cluster.enroll(first)
     cluster.add().environment = fleet.environment
     wait_balanced(cluster.start())
-    wait_until("the adopted run", lambda: first.run(run) and first.status()["command_version"] >= 7)
+    wait_until("the adopted run", lambda: first.run(run))
     done = fleet.submit("--attach", run, "--max-pages", "1000", "--json", node=cluster.nodes[1])
     assert "moved to the shards" in done.stderr and summary(done)["items"] == 80
     assert first.run(run)["shards"] == 4 and len(web.log) == 80

@@ -27,12 +27,3 @@ def test_a_job_cannot_add_to_the_include_patterns_of_its_node(lab: Lab) -> None:
     (lab.directory / "in.txt").write_text(".\n")
     done = fleet.submit("http://127.0.0.1:9/", "--include-from", "in.txt")
     assert (done.returncode, "cannot replace" in done.stderr) == (2, True)
-
-
-@pytest.mark.variants
-def test_shards_beside_older_members_refuse_the_controls_and_store_no_spelling(lab: Lab) -> None:
-    fleet = Fleet(lab, {"raft": {"max_command_version": 6}}, size=1, shards=4)
-    site = Site(lab, {"/": links("/%d0%bf")})
-    assert "command version 7" in fleet.submit(site.url, "--one-hop").stderr
-    summary(fleet.submit(site.url, "--json"))
-    assert site.paths[-1] == "/%D0%BF"

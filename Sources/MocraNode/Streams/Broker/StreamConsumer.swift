@@ -250,9 +250,7 @@ actor StreamConsumer {
     // MARK: Giving tasks back
 
     private func deferExcess() {
-        guard deferring == nil, defersAt <= .now(), isOpen(), !isNodePaused, streams.readsBatches else {
-            return
-        }
+        guard deferring == nil, defersAt <= .now(), isOpen(), !isNodePaused else { return }
         let rests = Dictionary(grouping: exchange(&remainders, with: []), by: \.message).values
         let deferrals =
             rests.map { intake.deferral(of: $0, isForHost: false) } + intake.takeExcess(at: .now())
