@@ -1,4 +1,3 @@
-import Foundation
 import MocraCluster
 import MocraFastPath
 import Testing

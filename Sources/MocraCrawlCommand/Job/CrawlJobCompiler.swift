@@ -246,6 +246,7 @@ package struct CrawlJobCompiler: JobCompiler {
             .subtracting(seedNames + job.plan.watchedPaths)
         changed.files = earlier.files.filter { !replaced.contains($0) }
             .adding(seedNames + changes.plan.watchedPaths)
+        let hasSeeds = !requested.urls.isEmpty || !requested.from.isEmpty || requested.plan.sitemap
         if hasSeeds { changed.seedRevision = (earlier.seedRevision ?? 0) + 1 }
         return changed
     }
