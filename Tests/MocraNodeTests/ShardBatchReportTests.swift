@@ -1,3 +1,4 @@
+import Foundation
 import MocraCluster
 import MocraFastPath
 import Testing
