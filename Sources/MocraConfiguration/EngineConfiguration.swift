@@ -175,7 +175,7 @@ public struct FrontierConfiguration: Sendable, Equatable {
     /// How long after its first fetch a host is crawled; nil for no limit. Units: milliseconds.
     public var maxTimeMsPerHost: Int?
     /// Maximum length of a URL, in bytes.
-    public var maxURLLength = 2_048
+    public var maxURLLength = 8_192
     /// Whether session ids are removed from the links of HTML pages.
     public var stripSessionIDs = true
     /// Approximate memory for queued URLs. A persistent run keeps the rest on disk. Units: MiB.

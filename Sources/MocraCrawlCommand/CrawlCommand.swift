@@ -284,6 +284,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
                         + " with --fresh, or choose another directory with --state DIR")
             }
             state.keepsHistory = true
+            plan.tracksSeedEntries = earlier.tracksSeedEntries
             plan.continuesArchives = true
             if plan.rotates { plan.inheritLineOutputs(from: earlier) }
         }

@@ -95,6 +95,10 @@ package struct CrawlPlan: Codable, Equatable {
     var skipsNofollow: Bool?
     /// Those of `starts` that were bare domains; nil without any.
     var bareStarts: [String]?
+    /// Those of several `starts` that were typed, and not listed.
+    var namedStarts: [String]?
+    /// Whether its history has the entries of a seed that is a sitemap or a feed. Earlier ones lack them.
+    var tracksSeedEntries: Bool?
     /// The names of a list's other columns.
     var listColumns: [String]?
     /// Separated by spaces.

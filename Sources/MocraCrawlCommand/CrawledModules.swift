@@ -52,6 +52,15 @@ extension CrawlCommand {
         site.relations = plan.followRel ?? []
         site.changes = changes
         site.ranks = ranks
+        site.namedStarts = try plan.namedStarts.orEmpty.map { try WebURL($0) }
+        let depth: Int? = engine.configuration.frontier.maxDepth
+        if changes != nil && plan.tracksSeedEntries != true
+            || depth == 0 && (changes != nil || !fields.isEmpty)
+        {
+            site.seedEntries = .unread
+        } else if changes != nil, depth == nil {
+            site.seedEntries = .endingAtFeedEntries
+        }
         if !seedFiles.isEmpty {
             site.stream(try StreamedSeeds(seedFiles, canonicalization: canonicalization))
         }

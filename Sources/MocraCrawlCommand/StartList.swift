@@ -5,6 +5,8 @@ internal import MocraFastPath
 struct StartList {
     /// In their order and each once. Of a large list, only its first URL.
     private(set) var seeds: [Seed] = []
+    /// Those of `seeds` that no list has given.
+    let named: [Seed]
     /// With `--list`, the names of the tables' other columns.
     private(set) var columns: [String] = []
     private var files: [ListFile] = []
@@ -30,6 +32,7 @@ struct StartList {
         throws
     {
         seeds = arguments
+        named = arguments
         guard !isList || seeds.isEmpty else {
             throw ExitError(
                 ExitError.wrongUse, "--list takes its inputs from --from FILE, or from - for standard input")
@@ -47,6 +50,10 @@ struct StartList {
             files.append(file)
         }
         ranked = seeds.filter { $0.rank != nil }
+        // The first seed names the state directory.
+        if !ranked.isEmpty, case let kept = max(1, arguments.count) {
+            seeds = seeds.prefix(kept) + Array(seeds.dropFirst(kept)).sortedByRank()
+        }
         var seen: Set<WebURL> = []
         seeds.removeAll { !seen.insert($0.url).inserted }
     }

@@ -69,7 +69,8 @@ struct RunWiring: Sendable {
         let usage = UsageGate(context, options)
         let all: [(any Feature)?] = [
             ListStage(context),
-            HTTPFallbackStage(),
+            BareDomainStage(context),
+            MovedSeedStage(context),
             CookieStage(context),
             Spellings(context),
             OneHopStage(context),
@@ -86,8 +87,11 @@ struct RunWiring: Sendable {
             PageHookStage(context),
             LinkCheckStage(context),
             RunArchive(context, usage, options.partOutput),
+            try ShortcutStage(context),
             try RunRendering(context, usage),
             StandInStage(context),
+            ForwardStage(context),
+            NoindexStage(context),
             Traps(context),
             PageValueStage(context),
             UsageOutput(usage),

@@ -80,6 +80,9 @@ public struct CrawlScope: Sendable, Equatable {
     private var seedHosts: Set<Substring> = []
     /// The seeds that a run streams, whose hosts count like `seedHosts`.
     package var seedIndex: SeedIndex?
+    /// The hosts of the seeds that the user has typed, as opposed to those of a list.
+    package var namedHosts: Set<Substring> = []
+    private var hasOneSeed: Bool = false
 
     /// Every host.
     public static let any = CrawlScope(allowsAll: true)
@@ -107,6 +110,7 @@ public struct CrawlScope: Sendable, Equatable {
     public init(seeds: [WebURL], allowing patterns: [HostPattern] = []) {
         self.init(patterns)
         seedHosts = Set(seeds.lazy.map { String($0.host)[...] })
+        hasOneSeed = seeds.count == 1
     }
 
     /// The hosts that the scope names, sorted. `*.example.org` is listed as `example.org`.
@@ -129,6 +133,12 @@ public struct CrawlScope: Sendable, Equatable {
     }
 
     package var hasSeeds: Bool { !seedHosts.isEmpty || seedIndex != nil }
+
+    /// Whether a crawl follows this host's seed to another domain. A list of many has parked domains, which
+    /// lead into huge sites.
+    package func followsMove(ofHost host: Substring) -> Bool {
+        hasOneSeed && seedIndex == nil || namedHosts.contains(host)
+    }
 
     package func isSeedHost(_ host: Substring) -> Bool {
         seedHosts.contains(host) || seedIndex?.contains(host: host) == true

@@ -36,6 +36,7 @@ extension Request {
         // A browser's target with a route is a key already.
         url = target.fragment == nil ? target.foldingSpelling : target
         spelling = url == target ? nil : String(target.requestTarget)
+        writtenURL = nil
     }
 }
 

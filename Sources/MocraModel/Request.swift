@@ -24,6 +24,7 @@ public struct Request: Sendable {
         var work: RequestWork?
         var render: RenderOptions?
         var spelling: String?
+        var writtenURL: WebURL?
     }
 
     private final class SharedDetails: Sendable {
@@ -144,6 +145,12 @@ public struct Request: Sendable {
     package var spelling: String? {
         get { shared?.value.spelling }
         set { if newValue != shared?.value.spelling { details.spelling = newValue } }
+    }
+
+    /// The link as its page had it, if a shortcut has changed `url`.
+    package var writtenURL: WebURL? {
+        get { shared?.value.writtenURL }
+        set { if newValue != shared?.value.writtenURL { details.writtenURL = newValue } }
     }
 
     /// Whether it is a GET request without headers, `meta` or other details.

@@ -1,4 +1,4 @@
-import MocraFastPath
+package import MocraFastPath
 
 /// The engine's own metadata for a request: its role, such as a login or a next page, and the salt for its
 /// identity. Only the engine sets it, and plain links have none.
@@ -35,7 +35,7 @@ package struct RequestWork: Sendable, Equatable {
         package static let listInput: Traits = Traits(rawValue: 2_048)
         /// It ends without a fetch: its input is invalid, or starts again from its own URL.
         package static let unfetched: Traits = Traits(rawValue: 4_096)
-        /// Its seed is a bare domain that was not reachable over HTTPS.
+        /// Its seed is a bare domain that had no address, or was not reachable over HTTPS.
         package static let fallback: Traits = Traits(rawValue: 8_192)
         /// Its seed had neither a scheme nor a port, so it may fall back to HTTP.
         package static let bareDomain: Traits = Traits(rawValue: 16_384)
@@ -82,7 +82,9 @@ package struct RequestWork: Sendable, Equatable {
 }
 
 extension Request {
-    /// `meta`, `work`, `render` and `spelling` together, as rows and dead letters store them.
+    private static let writtenKey: String = "mocra_written"
+
+    /// `meta`, `work`, `render`, `spelling` and `writtenURL` together, as rows and dead letters store them.
     package var storedMeta: [String: String] {
         get {
             var stored = meta
@@ -92,6 +94,7 @@ extension Request {
             }
             if let render { stored[RenderOptions.metaKey] = render.text }
             if let spelling { stored[Self.spellingKey] = spelling }
+            if let writtenURL { stored[Self.writtenKey] = writtenURL.href }
             return stored
         }
         set {
@@ -102,6 +105,7 @@ extension Request {
             }
             render = own.removeValue(forKey: RenderOptions.metaKey).flatMap(RenderOptions.init(text:))
             spelling = own.removeValue(forKey: Self.spellingKey)
+            writtenURL = own.removeValue(forKey: Self.writtenKey).flatMap { try? WebURL($0) }
             meta = own
         }
     }
@@ -111,6 +115,14 @@ extension Request {
 
     /// False where the session's cookies would travel unencrypted, although the user never asked for HTTP.
     package var mayCarryCookies: Bool { url.isSecure || !has(.fallback) }
+
+    /// The URL to name with a final failure. If `www.` has no address either, that is the seed's.
+    package func reportedURL(after failure: FetchFailure) -> WebURL {
+        guard failure.kind == .dns, has(.fallback), url.isSecure, url.host.hasPrefix("www.") else {
+            return url
+        }
+        return (try? WebURL("https://" + url.href.dropFirst("https://www.".count))) ?? url
+    }
 
     /// Whether its method only reads.
     package var isSafe: Bool { isPlain || ["GET", "HEAD", "OPTIONS", "TRACE"].contains(method) }

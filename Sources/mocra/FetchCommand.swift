@@ -71,15 +71,15 @@ struct FetchCommand: AsyncParsableCommand, BrieflyExplained {
             try await exchange(request, configuration)
         }
         do {
-            do {
-                try await send(request)
-            } catch let error as FetchError
-                where seed.isBareDomain && data == nil && !http2 && FetchFailure(error).isConnectFailure
-            {
-                request.url = try WebURL("http" + seed.url.href.dropFirst("https".count))
-                request.headers.removeAll { $0.maySecret || $0.privacy == .bound }
-                Terminal.printError("mocra: \(Self.message(seed.url, error)); trying \(request.url.href)")
-                try await send(request)
+            while true {
+                do {
+                    return try await send(request)
+                } catch let error as FetchError where seed.isBareDomain && data == nil && !http2 {
+                    guard let url = request.url.fallback(after: FetchFailure(error)) else { throw error }
+                    Terminal.printError("mocra: \(Self.message(request.url, error)); trying \(url.href)")
+                    request.url = url
+                    if !url.isSecure { request.headers.removeAll { Redirects.isBoundToOrigin($0.name) } }
+                }
             }
         } catch let error as FetchError {
             throw ExitError(

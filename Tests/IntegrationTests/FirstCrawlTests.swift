@@ -16,8 +16,8 @@ struct FirstCrawlTests {
     }
 
     @Test(
-        "a seed's redirect to a subdomain adds it to the scope across a resume, without credentials",
-        arguments: [("www.shop.test", 3), ("en.shop.test", 3), ("other.test", 0)])
+        "a seed's move to another host adds it to the scope across a resume, without credentials",
+        arguments: [("www.shop.test", 3), ("en.shop.test", 3), ("other.test", 3)])
     func seedRedirect(host: String, pages: Int) async throws {
         let crawl = try ResumableCrawl { request in
             if request.target == "/robots.txt" { return nil }
@@ -59,7 +59,7 @@ struct FirstCrawlTests {
             )
         }
         let run = try await crawl.start(["--no-state", "--max-pages", "30"])
-        #expect(run.items.count == 6 && run.codes == ["session_ids"])
+        #expect(run.items.count == 6 && run.codes == [])
     }
 
     @Test("robots.txt is obeyed on a site that first redirects to set a required cookie")

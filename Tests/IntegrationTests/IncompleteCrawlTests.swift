@@ -19,12 +19,12 @@ struct IncompleteCrawlTests {
     private static let robots = Script.html("Sitemap: /map")
     private static let external = Script.sitePage(
         "home", links: (0..<600).map { "http://h\($0).test/" } + (0..<9).map { "http://cdn.test/\($0)" })
-    private static let longLink = Script.sitePage("home", links: ["/" + String(repeating: "a", count: 3_000)])
+    private static let longLink = Script.sitePage("home", links: ["/" + String(repeating: "a", count: 9_000)])
 
     private static let sites: [Site] = [
         Site(code: "out_of_scope", mention: "--allow-host cdn.test", pages: ["/": external]),
         Site(code: "out_of_scope", mention: "cdn.test (9)", options: ["--no-state"], pages: ["/": external]),
-        Site(code: "url_length_limit", mention: "2,048", exitCode: ExitCode.limited, pages: ["/": longLink]),
+        Site(code: "url_length_limit", mention: "8,192", exitCode: ExitCode.limited, pages: ["/": longLink]),
         Site(
             code: "url_length_limit", mention: "max_url_length",
             options: ["--no-state", "--set", "frontier.max_url_length=99"], pages: ["/": longLink]),
@@ -38,10 +38,10 @@ struct IncompleteCrawlTests {
             code: "needs_javascript", mention: "JavaScript",
             pages: ["/": .html("<noscript>Turn on JavaScript</noscript><a href=/a>A</a><script></script>")]),
         Site(
-            code: "cookie_gate", mention: "--cookies",
+            code: "cookie_gate", mention: "--cookie-file",
             pages: ["/": .html("Please allow cookies", headers: cookie)]),
         Site(
-            code: "cookie_gate", mention: "require cookies",
+            code: "cookie_gate", mention: "ask for cookies",
             pages: [
                 "/": .response(302, headers: cookie + [("Location", "/check")]),
                 "/check": .redirect(to: "/no-cookies"), "/no-cookies": .sitePage("sorry"),

@@ -43,7 +43,7 @@ struct ConfigurationTests {
             ("frontier.max_time_per_host", "-", "s"), ("crawler.patience", "-", "s"),
             ("frontier.strategy", "breadth", nil), ("frontier.trap_guard", "true", nil),
             ("frontier.memory_budget_mb", "-", nil),
-            ("frontier.max_url_length", "2048", "bytes"), ("crawler.request_max_retries", "3", nil),
+            ("frontier.max_url_length", "8192", "bytes"), ("crawler.request_max_retries", "3", nil),
             ("crawler.outage_max_secs", "900", "s"), ("download_config.max_file_size", "-", "bytes"),
             ("download_config.max_bandwidth", "-", "bytes/s"),
             ("download_config.warc_bodies", "decoded", nil), ("download_config.warc_languages", "false", nil),

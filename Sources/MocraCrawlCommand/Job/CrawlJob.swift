@@ -60,6 +60,9 @@ extension CrawlPlan {
     fileprivate mutating func takeRest(of earlier: CrawlPlan, resumedWith own: CrawlPlan) {
         starts = earlier.starts.adding(starts)
         bareStarts.orEmpty = earlier.bareStarts.orEmpty.adding(bareStarts.orEmpty)
+        namedStarts.orEmpty = Array(
+            earlier.namedStarts.orEmpty.adding(namedStarts.orEmpty).prefix(Self.namedStartsMax))
+        tracksSeedEntries = earlier.tracksSeedEntries
         seedFiles = earlier.seedFiles
         listColumns = earlier.listColumns
         continuesArchives = earlier.continuesArchives

@@ -12,6 +12,7 @@ extension CrawlJobCompiler {
         if new.plan.takesSeedsWhileRunning {
             rest.starts = old.plan.starts
             rest.bareStarts = old.plan.bareStarts
+            rest.namedStarts = old.plan.namedStarts
             rest.seedFiles = old.plan.seedFiles
         }
         // A recrawl must know from its start that its scope is another than the last pass's.

@@ -25,6 +25,7 @@ struct JobSeedFiles {
             added.append(try writer.finish().record)
             changes.starts = []
             changes.bareStarts = nil
+            changes.namedStarts = nil
         }
         var files = earlier.seedFiles ?? []
         for record in added where !files.contains(record) { files = try merging(record, into: files) }
@@ -48,17 +49,5 @@ struct JobSeedFiles {
         let writer = try SeedFileWriter(directory: directory)
         for file in group { try writer.append(contentsOf: file) }
         return kept + [try writer.finish().record]
-    }
-}
-
-extension SeedFileWriter {
-    func append(contentsOf file: SeedFile) throws(StoreError) {
-        // This checks the file against its digest.
-        try file.forEachLine { _ in }
-        var offset = 0
-        while case (let seeds, let end) = try file.read(at: offset, countMax: 1_000), !seeds.isEmpty {
-            for seed in seeds { try append(seed) }
-            offset = end
-        }
     }
 }

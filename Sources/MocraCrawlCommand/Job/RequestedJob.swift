@@ -61,9 +61,15 @@ extension CrawlCommand {
 }
 
 extension CrawlPlan {
+    /// More arguments are a list that a program has passed.
+    static let namedStartsMax: Int = 100
+
     mutating func takeSeeds(of list: StartList) {
         starts = list.seeds.map(\.url.href)
         bareStarts.orEmpty = isList == true ? [] : list.seeds.filter(\.isBareDomain).map(\.url.href)
+        let named = list.seeds.count > 1 && list.named.count <= Self.namedStartsMax ? list.named : []
+        namedStarts.orEmpty = named.map(\.url.href)
+        tracksSeedEntries.isOn = changes != nil
         listColumns.orEmpty = list.columns
     }
 }

@@ -43,6 +43,8 @@ final class DeclaredStartsBuilder {
     var starts: DeclaredStarts
     private var rest: SeedFileWriter?
     private var ranks: DomainRanks = DomainRanks()
+    /// The ranked seeds, which join the others in the order of their ranks.
+    private var ranked: [Seed] = []
     private var hasher: ContentHasher = ContentHasher()
 
     /// - Parameter definition: The hash of the module's text.
@@ -76,6 +78,11 @@ final class DeclaredStartsBuilder {
 
     /// Call it once.
     func finish() throws(StoreError) -> DeclaredStarts {
+        if rest == nil {
+            for seed in ranked.sortedByRank() { hold(seed) }
+        } else {
+            for seed in ranked.sortedByRank() { try starts.urls.isEmpty ? hold(seed) : writer().append(seed) }
+        }
         if let rest { starts.streamed = try StreamedSeeds([try rest.finish()], canonicalization: .default) }
         ranks.sort()
         starts.ranks = ranks.isEmpty ? nil : ranks
@@ -86,8 +93,8 @@ final class DeclaredStartsBuilder {
     private func add(_ seed: Seed) throws(StoreError) {
         hash(line: seed.url.href)
         if let rank = seed.rank { ranks.add(seed.url, rank: rank) }
-        guard starts.urls.count < Self.heldCountMax else { return try writer().append(seed) }
-        hold(seed)
+        guard starts.urls.count + ranked.count < Self.heldCountMax else { return try writer().append(seed) }
+        if seed.rank == nil { hold(seed) } else { ranked.append(seed) }
     }
 
     private func add(_ input: ListInput) throws(StoreError) {

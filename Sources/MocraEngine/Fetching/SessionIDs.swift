@@ -7,14 +7,6 @@ import MocraFastPath
 /// it needs one value on several links, and that value must be in a cookie or on most of the page's links.
 /// An id that is in the page's own URL stays: it is stable, and the site may require it.
 enum SessionIDs {
-    struct Removal {
-        var requests: [Request]
-        /// One of the removed parameters.
-        var name = ""
-        /// Links that changed.
-        var count = 0
-    }
-
     private struct Match {
         var request: Int
         /// `name=value` in the URL's bytes.
@@ -32,10 +24,10 @@ enum SessionIDs {
     private static let valueBytesMin = 16
     private static let linksMin = 4
 
-    /// Nil if no link has a session id. Allocates only for URLs with a long parameter.
+    /// The requests without their session ids, or nil if none has one. Allocates only for long parameters.
     ///
     /// - Parameter cookies: The values of the response's Set-Cookie headers.
-    static func removal(from requests: [Request], on page: WebURL, cookies: () -> String) -> Removal? {
+    static func removal(from requests: [Request], on page: WebURL, cookies: () -> String) -> [Request]? {
         var matches: [Match] = []
         for index in requests.indices where hasParameters(requests[index].url) {
             find(in: requests[index].url, request: index, &matches)
@@ -53,15 +45,14 @@ enum SessionIDs {
             return uses.allSatisfy { $0.value == first.value }
                 && uses.contains { requests[$0.request].url.requestTarget != target }
         }
-        var removal = Removal(requests: requests)
+        var removal = requests
         for (index, found) in Dictionary(grouping: matches.filter { names[$0.name] != nil }, by: \.request) {
             guard requests[index].method == "GET", let url = removing(found, from: requests[index].url)
             else { continue }
-            removal.requests[index].url = url
-            removal.name = max(removal.name, found[0].name)
-            removal.count += 1
+            removal[index].writtenURL = requests[index].url
+            removal[index].url = url
         }
-        return removal.count > 0 ? removal : nil
+        return removal.contains { $0.writtenURL != nil } ? removal : nil
     }
 
     /// Whether the URL has a parameter that `removal` would consider.

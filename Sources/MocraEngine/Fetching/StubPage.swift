@@ -2,7 +2,7 @@ import Glibc
 
 /// An HTML page with almost no visible text, such as the shell of a JavaScript application.
 ///
-/// This is a heuristic scan for warnings. It stops as soon as the page turns out to have content.
+/// This is a heuristic scan. It stops as soon as the page turns out to have content.
 struct StubPage: Sendable, Equatable {
     /// The most visible bytes, without white space, of a short notice and of a blank page that says
     /// "Loading".

@@ -61,6 +61,18 @@ struct Validators: Sendable, Equatable {
         request.headers.contains { $0.name.lowercased().hasPrefix("if-") }
     }
 
+    /// Whether two entity tags differ at most by weakness, or by the suffix that a server adds for a coding.
+    static func isSameVersion(_ first: String, _ second: String) -> Bool {
+        func version(_ tag: String) -> Substring {
+            let text = tag.dropFirst(tag.hasPrefix("W/") ? 2 : 0).filter { $0 != "\"" }
+            let coding = ["gzip", "br", "zstd", "deflate", "df"].first {
+                text.hasSuffix($0) && "-;".contains(text.dropLast($0.count).last ?? " ")
+            }
+            return text.dropLast(coding.map { $0.count + 1 } ?? 0)
+        }
+        return version(first) == version(second)
+    }
+
     private static func sendable(_ value: String?) -> String {
         guard let value, value.utf8.count <= 256, value.utf8.allSatisfy({ (0x20..<0x7F).contains($0) })
         else { return "" }

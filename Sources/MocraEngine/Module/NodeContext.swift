@@ -40,6 +40,8 @@ public struct ParseContext: Sendable {
     var isInScope = true
     /// Whether the step's requests will be fetched, which they are not in a replay or a test of one page.
     var isCrawling = false
+    /// Whether the page gets its item despite `noindex`.
+    var keepsNoindex: Bool = false
     /// Empty for a run without an account.
     var account = ""
 

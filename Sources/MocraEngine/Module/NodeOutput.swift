@@ -22,6 +22,8 @@ public struct NodeOutput: Sendable {
     private(set) var listedRequests: [Request] = []
     /// Links of the page that are followed. Only those that prove new ever become requests.
     private(set) var links: PageLinks?
+    /// The later entries of a large sitemap, which follow `listedRequests`.
+    var moreEntries: MoreEntries?
     private(set) var dispatches: [Dispatch] = []
     private(set) var skips: [SkipReason: Int] = [:]
     package private(set) var warnings: [CrawlWarning] = []
@@ -57,7 +59,8 @@ public struct NodeOutput: Sendable {
 
     /// All requests. Complexity: resolves each of `links`.
     var requests: [Request] {
-        links.map { listedRequests + $0.map { Request(link: $0.url) } } ?? listedRequests
+        let later = moreEntries.map { $0.sliceIndices.flatMap($0.requests) } ?? []
+        return listedRequests + later + (links?.map { Request(link: $0.url) } ?? [])
     }
 
     var hasRequests: Bool { !listedRequests.isEmpty || links?.isEmpty == false }
@@ -85,6 +88,7 @@ public struct NodeOutput: Sendable {
     func replacing(requests: [Request], items: ItemBatch) -> NodeOutput {
         var output = self
         (output.listedRequests, output.links) = (requests, nil)
+        output.moreEntries = nil
         output.items = items
         return output
     }
@@ -93,6 +97,7 @@ public struct NodeOutput: Sendable {
     func replacing(requests: [Request], keepsLinks: Bool) -> NodeOutput {
         var output = self
         (output.listedRequests, output.links) = (requests, keepsLinks ? links : nil)
+        if !keepsLinks { output.moreEntries = nil }
         return output
     }
 
@@ -127,6 +132,18 @@ public struct NodeOutput: Sendable {
         listedRequests.append(contentsOf: more)
     }
 
+    /// Follows the entries of a sitemap, each as `change` makes it. That must not depend on its URL.
+    mutating func follow(entriesOf found: NodeOutput, _ change: (inout Request) -> Void) {
+        for warning in found.warnings { warn(warning) }
+        for var request in found.listedRequests {
+            change(&request)
+            follow(request)
+        }
+        guard var more = found.moreEntries else { return }
+        change(&more.template)
+        moreEntries = more
+    }
+
     /// Follows `response.followableLinks`, and counts the page's other links as skipped.
     ///
     /// Faster than a request for each link, because a link to a known URL is dropped before it is parsed.
@@ -143,7 +160,7 @@ public struct NodeOutput: Sendable {
 
     /// Turns `links` into `listedRequests`, so that requests which are added later stay behind them.
     private mutating func listLinks() {
-        if links != nil { (listedRequests, links) = (requests, nil) }
+        if let found = links.take() { listedRequests += found.map { Request(link: $0.url) } }
     }
 
     /// Counts links or items that the module skips on purpose, for the summary. It does not refuse any URL.

@@ -2,12 +2,6 @@ import MocraFastPath
 
 /// Looks at a parsed response for signs that the crawl does not see what a browser would.
 struct PageReview: Sendable {
-    /// What a page requires before it shows its content.
-    enum Need: Sendable, Equatable {
-        case javaScript
-        case cookies
-    }
-
     /// A media body up to this size is cheaper to receive than a new connection. Units: bytes.
     private static let unreadBytesMax = 1 << 20
 
@@ -46,8 +40,12 @@ struct PageReview: Sendable {
     }
 
     /// Removes session ids from the links of an HTML page. URLs from API responses stay as they are.
-    func removeSessionIDs(_ output: inout NodeOutput, of response: borrowing Response) {
-        guard stripsSessionIDs else { return }
+    ///
+    /// - Parameter isNeeded: Whether a URL's site needs them.
+    func removeSessionIDs(
+        _ output: inout NodeOutput, of response: borrowing Response, isNeeded: (WebURL) -> Bool
+    ) {
+        guard stripsSessionIDs, output.hasRequests, response.isHTML else { return }
         // A plain reference has no parameters but those of its base.
         if let links = output.links, output.listedRequests.isEmpty, !SessionIDs.mayOccur(in: links.base),
             !links.resolved.contains(where: SessionIDs.mayOccur)
@@ -61,32 +59,22 @@ struct PageReview: Sendable {
             }
             return cookies
         }
-        guard let removal, response.isHTML else { return }
-        output = output.replacing(requests: removal.requests, items: output.items)
-        output.warn(.sessionIDs(named: removal.name, count: removal.count, on: response.url))
+        guard var requests = removal else { return }
+        for index in requests.indices where requests[index].writtenURL != nil && isNeeded(requests[index].url)
+        {
+            requests[index].url = requests[index].writtenURL.take() ?? requests[index].url
+        }
+        output = output.replacing(requests: requests, items: output.items)
     }
 
-    /// Why an almost empty page is a dead end; nil for an ordinary page.
-    static func need(of response: borrowing Response, output: NodeOutput) -> Need? {
+    /// Whether an almost empty page is a dead end without its scripts.
+    static func needsJavaScript(_ response: borrowing Response, output: NodeOutput) -> Bool {
         let (url, status) = (response.url, response.status)
-        guard status == 200 || status == 202 || status == 403 else { return nil }
+        guard status == 200 || status == 202 || status == 403 else { return false }
         let leadsOn =
             output.links.map { $0.leavesBase && $0.base == url } == true
             || output.leads { $0.host == url.host && $0.requestTarget != url.requestTarget }
-        guard response.parent == nil || !leadsOn,
-            let stub = StubPage(response, textBytesMax: StubPage.noticeBytesMax)
-        else { return nil }
-        if stub.hasScript, stub.mentionsJavaScript || stub.isBlank && !leadsOn {
-            return response.isHTML ? .javaScript : nil
-        }
-        guard !leadsOn, response.header("set-cookie") != nil, response.isHTML else { return nil }
-        let reloads = response.header("refresh") != nil
-        return stub.mentionsCookies || stub.hasRefresh || reloads ? .cookies : nil
-    }
-
-    /// Whether a redirect target looks like the page for visitors without cookies.
-    static func isCookieNotice(_ url: WebURL) -> Bool {
-        let bytes = Array(url.href.utf8)
-        return bytes.span.contains(ignoringCase: "cookie") || bytes.span.contains(ignoringCase: "consent")
+        guard response.parent == nil || !leadsOn, let stub = StubPage(response) else { return false }
+        return stub.hasScript && (stub.mentionsJavaScript || stub.isBlank && !leadsOn) && response.isHTML
     }
 }

@@ -68,6 +68,13 @@ public struct SiteField: Sendable {
         if case .response = expression.steps[0] { true } else { false }
     }
 
+    var readsBody: Bool {
+        switch expression.steps[0] {
+        case .header, .response: false
+        default: true
+        }
+    }
+
     private func applies(to page: borrowing Response) -> Bool {
         let type = page.contentType
         switch expression.steps[0] {

@@ -56,7 +56,7 @@ struct SiteItem: JSONRepresentable {
 
     init(_ failure: FetchFailure, of request: Request, _ context: ParseContext) {
         fields = []
-        url = request.url.href
+        url = (context.redirectChain.isEmpty ? request.reportedURL(after: failure) : request.url).href
         redirectChain = context.redirectChain.map(\.href)
         depth = context.depth
         parent = context.parent?.href

@@ -2,6 +2,15 @@
 
 public import MocraFastPath
 
+/// What a site crawl does with the entries of a seed that is a sitemap, a feed or OPML.
+package enum SeedEntries: Sendable {
+    /// They count as its links.
+    case followed
+    /// As `followed`, but the links of a feed's entries are not followed.
+    case endingAtFeedEntries
+    case unread
+}
+
 /// Crawls everything that is reachable from the seed URLs, on the hosts in scope.
 public struct SiteModule: Module {
     public static let name = "site"
@@ -20,6 +29,11 @@ public struct SiteModule: Module {
     package var keepsNoindex: Bool = false
     /// The seeds in `starts` that may fall back to HTTP.
     package var bareDomains: BareDomains = BareDomains()
+    /// The seeds in `starts` that the user has typed. Like an only seed, they may move to another domain.
+    package var namedStarts: [WebURL] = [] {
+        didSet { scope.namedHosts = Set(namedStarts.map(\.host)) }
+    }
+    package var seedEntries: SeedEntries = .followed
     /// The ranks of its seeds, for a run that does not store them.
     package var ranks: DomainRanks?
     /// Link types to follow besides the usual ones, as `Response.links(rel:)` names them.
@@ -77,7 +91,7 @@ public struct SiteModule: Module {
     public var workflow: Workflow {
         let page = SitePage(
             starts: starts, usesSitemaps: usesSitemaps, fields: fields, features: features,
-            relations: relations, bareDomains: bareDomains, expandsSeeds: expandsSeeds,
+            relations: relations, bareDomains: bareDomains, seedEntries: seedEntries,
             readsLinkedFeeds: fields.isEmpty && changes == nil && features?.links == nil && !scope.isOpen,
             keepsNoindex: keepsNoindex)
         return features?.workflow(around: page)
@@ -87,9 +101,6 @@ public struct SiteModule: Module {
                 SiteSitemap()
             }
     }
-
-    /// Fields and changes are about the seed itself, which may well be a feed.
-    private var expandsSeeds: Bool { !usesSitemaps && fields.isEmpty && changes == nil }
 
     public func postProcess(_ context: ModuleContext, _ summary: RunSummary) async throws {
         await features?.close()
@@ -114,6 +125,8 @@ extension SiteModule: SeededModule {
 /// The step that parses pages. The sitemap steps are in SiteSitemaps.swift.
 struct SitePage: Node, SitemapReadingNode {
     static let key: NodeKey = "page"
+    /// The `meta` key that marks a page whose links are not followed.
+    private static let leafKey: String = "feed_entry"
 
     let starts: [WebURL]
     let usesSitemaps: Bool
@@ -121,8 +134,7 @@ struct SitePage: Node, SitemapReadingNode {
     var features: SiteFeatures?
     var relations: [String] = []
     var bareDomains: BareDomains = BareDomains()
-    /// Whether the entries of a seed that is a sitemap or a feed count as its links.
-    var expandsSeeds: Bool = false
+    var seedEntries: SeedEntries = .unread
     var readsLinkedFeeds: Bool = false
     var keepsNoindex: Bool = false
 
@@ -139,13 +151,15 @@ struct SitePage: Node, SitemapReadingNode {
             guard context.isInScope else { return Self.checkedOnly(response) }
         }
         if usesSitemaps, let listed = readSitemap(response, &output) { return listed }
-        let isIndexable = keepsNoindex || !response.robots.forbidsIndexing(at: response.fetchedAt)
+        let isIndexable =
+            keepsNoindex || context.keepsNoindex || !response.robots.forbidsIndexing(at: response.fetchedAt)
         let added = try await features?.fields(of: response, isIndexable: isIndexable, &output)
         addItem(of: response, context, isIndexable: isIndexable, added, to: &output)
         // Assets come first, so that one which is also a link is not refused for its host or depth.
         try await features?.followReferences(of: response, &output)
         output.isUnreadType = response.parent == nil && !response.isHTML && added?.file == nil
         if response.parent == nil, !usesSitemaps { followEntries(of: response, &output) }
+        guard seedEntries != .endingAtFeedEntries || response.meta[Self.leafKey] == nil else { return output }
         if response.parent != nil { followFeed(response, &output) }
         followLinks(of: response, &output)
         return output
@@ -158,15 +172,14 @@ struct SitePage: Node, SitemapReadingNode {
         guard format.isFeed, readsLinkedFeeds, !response.robots.nofollow else {
             return output.warn(.linkedList(response.url))
         }
-        let found = SiteSitemap.read(response).output
-        for warning in found.warnings { output.warn(warning) }
-        output.follow(contentsOf: found.listedRequests.map { Request($0.url) })
+        output.follow(entriesOf: SiteSitemap.read(response).output) { $0 = Request($0.url) }
     }
 
     /// Follows the entries of a seed that is a sitemap, a feed or OPML.
     @inline(never)
     private func followEntries(of response: borrowing Response, _ output: inout NodeOutput) {
-        guard SiteSitemap.listFormat(of: response) != nil else {
+        let format = SiteSitemap.listFormat(of: response)
+        guard format != nil || !response.isHTML && SiteSitemap.isTextSitemap(response) else {
             // A large or saved file is not in memory, so only its name can tell.
             let path = response.url.path
             let isNamedSo =
@@ -177,17 +190,26 @@ struct SitePage: Node, SitemapReadingNode {
             }
             return
         }
-        guard expandsSeeds, !response.robots.nofollow else { return output.warn(.sitemapSeed(response.url)) }
+        guard seedEntries != .unread, !response.robots.nofollow, !isSelected(response) else {
+            return output.warn(.sitemapSeed(response.url))
+        }
         // Sitemaps have a larger size limit than pages.
         let found =
             response.isTruncated
             ? NodeOutput.requests([SiteSitemap.refetch(response.url)])
             : SiteSitemap.read(response, saving: features?.saving).output
-        for warning in found.warnings { output.warn(warning) }
-        for var request in found.listedRequests {
+        let endsAtEntries = seedEntries == .endingAtFeedEntries && format?.isFeed == true
+        output.follow(entriesOf: found) { request in
             request.isStep = !SiteSitemap.isFile(request)
-            output.follow(request)
+            if endsAtEntries { request.meta[Self.leafKey] = "true" }
         }
+    }
+
+    /// Whether a selector matches the body, which shows that the crawl is about the seed itself.
+    private func isSelected(_ response: borrowing Response) -> Bool {
+        defer { _ = response.takeExtractionFault() }
+        for field in fields where field.readsBody && field.value(in: response).isFound { return true }
+        return false
     }
 
     var readsSitemaps: Bool { usesSitemaps }
@@ -288,8 +310,14 @@ struct SitePage: Node, SitemapReadingNode {
             // The target cannot be fetched, but the item still reports it.
             return .items([SiteItem(response, title: nil, location: location, fields: facts)])
         }
+        // A successful response comes here if it only forwards.
+        let location =
+            response.isSuccess && response.failure == nil
+            ? PageForward.target(ofStub: response)?.foldingSpelling.href : nil
         return .items([
-            SiteItem(response, title: response.title, links: response.scan.links.count, fields: facts)
+            SiteItem(
+                response, title: response.title, links: response.scan.links.count, location: location,
+                fields: facts)
         ])
     }
 

@@ -223,6 +223,21 @@ struct SiteSitemap: Node {
         }
     }
 
+    /// Whether a response begins like a sitemap in plain text, which has nothing but URLs.
+    static func isTextSitemap(_ response: borrowing Response) -> Bool {
+        let head = response.withBody { body in
+            unsafe body.withUnsafeBytes { unsafe Array($0.prefix(XMLList.headBytes)) }
+        }
+        var limits = SitemapLimits()
+        limits.entriesMax = 8
+        var parser = SitemapParser(limits)
+        var hasEntry = false
+        // Later damage is for `read` to report.
+        try? parser.feed(head.span) { _ in hasEntry = true }
+        let report = try? parser.finish(isWhole: head.count == response.bodyBytes) { _ in hasEntry = true }
+        return report.map { $0.format == .text && hasEntry && $0.skipped == 0 } ?? false
+    }
+
     static func isNamedLikeSitemap(_ url: WebURL) -> Bool {
         let target = url.requestTarget.lowercased()
         return target.contains("sitemap")
@@ -249,9 +264,28 @@ struct SiteSitemap: Node {
     private static func truncation(_ limits: SitemapLimits) -> FetchFailure {
         FetchFailure(
             kind: .tooLarge,
-            message: "the sitemap is truncated, or exceeds \(limits.entriesMax) entries or"
-                + " \(limits.decodedBytesMax >> 20) MiB: only the earlier entries are used",
+            message: "the sitemap is truncated, or exceeds \(limits.decodedBytesMax >> 20) MiB:"
+                + " only the earlier entries are used",
             isRetryable: false)
+    }
+
+    /// Passes each entry to `take`. The report is nil if the file is damaged.
+    private static func parse(
+        _ response: borrowing Response, with parser: inout SitemapParser, _ limits: SitemapLimits,
+        _ take: (SitemapEntry) -> Void
+    ) -> (report: SitemapReport?, failure: FetchFailure?) {
+        do throws(SitemapError) {
+            try response.withBody { body throws(SitemapError) in
+                try unsafe body.withUnsafeBytes { bytes throws(SitemapError) in
+                    try unsafe parser.feed(Span(_unsafeBytes: bytes), take)
+                }
+            }
+            let report = try parser.finish(isWhole: !response.isTruncated, take)
+            return (report, report.isTruncated ? truncation(limits) : nil)
+        } catch {
+            let kind: ErrorKind = error == .bomb ? .bomb : error == .corrupt ? .decode : .internal
+            return (nil, FetchFailure(kind: kind, message: error.description, isRetryable: false))
+        }
     }
 
     /// Returns one item for the sitemap, and requests for its entries. If parsing fails, the item has the
@@ -265,6 +299,10 @@ struct SiteSitemap: Node {
         var parser = SitemapParser(limits, isJSONFeed: isJSONFeed(response))
         var requests: [Request] = []
         var files: [Request] = []
+        var page = Request(response.url)
+        page.node = pages
+        page.isStep = false
+        var more = MoreEntries(like: page)
         var (tooDeep, unusable) = (0, 0)
         var output = NodeOutput()
         let (url, base) = (response.url, response.request.sentURL)
@@ -276,12 +314,14 @@ struct SiteSitemap: Node {
                 return
             }
             switch entry.kind {
+            // Relative entries may resolve to far more than the file has.
+            case .page where more.bytes > 4 * limits.decodedBytesMax: unusable += 1
+            case .page where requests.count >= MoreEntries.sliceCount:
+                more.append(target, priority: SitemapPriority.request(entry, now: now))
             case .page:
-                var request = Request(target)
-                request.node = pages
-                request.isStep = false
-                request.priority = SitemapPriority.request(entry, now: now)
-                requests.append(request)
+                page.url = target
+                page.priority = SitemapPriority.request(entry, now: now)
+                requests.append(page)
                 if let time = entry.lastModified {
                     output.announcements.append((target.foldingSpelling, time))
                 }
@@ -291,25 +331,12 @@ struct SiteSitemap: Node {
                 tooDeep += 1
             }
         }
-        var failure: FetchFailure?
-        var isSitemap = true
-        do throws(SitemapError) {
-            try response.withBody { body throws(SitemapError) in
-                try unsafe body.withUnsafeBytes { bytes throws(SitemapError) in
-                    try unsafe parser.feed(Span(_unsafeBytes: bytes), take)
-                }
-            }
-            let report = try parser.finish(isWhole: !response.isTruncated, take)
-            unusable += report.skipped
-            isSitemap =
-                !requests.isEmpty || report.format != .unknown && (report.format != .text || unusable == 0)
-            if report.isTruncated { failure = truncation(limits) }
-        } catch {
-            failure = FetchFailure(
-                kind: error == .bomb ? .bomb : error == .corrupt ? .decode : .internal,
-                message: error.description, isRetryable: false)
-        }
-        output.emit(SiteItem(response, title: nil, links: requests.count, failure: failure))
+        let (report, failure) = parse(response, with: &parser, limits, take)
+        unusable += report?.skipped ?? 0
+        let isSitemap =
+            !requests.isEmpty || report?.format != .unknown && (report?.format != .text || unusable == 0)
+        output.emit(SiteItem(response, title: nil, links: requests.count + more.count, failure: failure))
+        if more.count > 0 { output.moreEntries = more }
         // Files come first, so that one which is also an entry is not refused for its host.
         output.follow(contentsOf: files + requests)
         output.skip(tooDeep, for: .depth)

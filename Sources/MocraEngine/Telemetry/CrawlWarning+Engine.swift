@@ -5,7 +5,6 @@ import MocraFastPath
 extension CrawlWarning {
     static let trapCode = "trap"
     static let hostBlockedCode = "host_blocked"
-    private static let cookieRemedy = "use --cookies or --cookie-file (in a module: options.session = true)"
 
     /// A warning about the host of `url`, with `url` as its example.
     private init(
@@ -65,7 +64,8 @@ extension CrawlWarning {
     // MARK: Limits
 
     static func urlTooLong(_ url: WebURL, parent: WebURL?, limit: Int) -> CrawlWarning {
-        if let parent, parent.href.utf8.count > limit / 3, parent.path == url.path {
+        let hasLongParent = parent.map { $0.href.utf8.count > limit / 3 && $0.path == url.path } ?? false
+        if hasLongParent || url.href.utf8.count <= limit {
             return CrawlWarning("growing_url", at: url)
         }
         return CrawlWarning(
@@ -153,18 +153,11 @@ extension CrawlWarning {
     }
 
     static func redirectLoop(_ url: WebURL) -> CrawlWarning {
-        CrawlWarning("redirect_cycle", at: url, remedy: "if the site expects a cookie, \(cookieRemedy)")
+        CrawlWarning("redirect_cycle", at: url)
     }
 
     static func cookieGate(_ url: WebURL) -> CrawlWarning {
-        CrawlWarning("cookie_gate", at: url, remedy: cookieRemedy)
-    }
-
-    /// Has no example, because a session id is a credential.
-    static func sessionIDs(named name: String, count: Int, on url: WebURL) -> CrawlWarning {
-        CrawlWarning(
-            "session_ids", subject: String(url.host), count: count,
-            cause: "the session id parameter \"\(name)\" was removed from links")
+        CrawlWarning("cookie_gate", at: url)
     }
 
     static func needsJavaScript(_ url: WebURL) -> CrawlWarning {
@@ -206,7 +199,7 @@ extension CrawlWarning {
     static func sitemapLimit(_ url: WebURL, _ limits: SitemapLimits) -> CrawlWarning {
         CrawlWarning(
             "sitemap_limit", at: url,
-            cause: "a sitemap exceeds \(HumanText.count(limits.entriesMax)) entries,"
-                + " \(HumanText.bytes(limits.decodedBytesMax)) or \(limits.indexDepthMax) levels of indexes")
+            cause: "a sitemap exceeds \(HumanText.bytes(limits.decodedBytesMax)) or"
+                + " \(limits.indexDepthMax) levels of indexes")
     }
 }

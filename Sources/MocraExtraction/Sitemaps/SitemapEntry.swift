@@ -61,12 +61,12 @@ package struct SitemapEntry: Sendable, Equatable {
 
 /// Bounds on one sitemap and on those it leads to.
 ///
-/// Source: the sitemap protocol (sitemaps.org) allows 50,000 entries, 50 MiB and URLs below 2,048 characters.
+/// Source: the sitemap protocol (sitemaps.org) allows 50 MiB. Many sites exceed its other limits.
 package struct SitemapLimits: Sendable, Equatable {
     /// The most entries to read from one file.
-    package var entriesMax = 50_000
+    package var entriesMax: Int = .max
     /// The maximum length of a location. Entries with a longer one are skipped.
-    var locationBytesMax = 2_048
+    var locationBytesMax = 8_192
     /// The most bytes to read from one file, after decompression.
     package var decodedBytesMax = 50 << 20
     /// The decompression ratio above which a file is refused as a gzip bomb.

@@ -24,6 +24,8 @@ package final class SeedFile: Sendable {
     }
 
     package static let temporaryName = "seed-copy.new"
+    /// Holds the seeds that follow the best ranked ones, while a copy is written.
+    static let restName: String = "rest.seed-copy"
     private static let nameSuffix = ".seed-copy"
     /// More than the longest line.
     private static let blockBytes = 2 * WebURL.lengthBytesMax
@@ -40,7 +42,10 @@ package final class SeedFile: Sendable {
 
     /// Opens a copy that `SeedFileWriter` made.
     package convenience init(_ record: Record, directory: String) throws(StoreError) {
-        let path = directory + "/" + record.fileName
+        try self.init(record, path: directory + "/" + record.fileName)
+    }
+
+    convenience init(_ record: Record, path: String) throws(StoreError) {
         let file: FileDescriptor
         do throws(FileDescriptor.Failure) {
             file = try FileDescriptor(path, flags: O_RDONLY)
@@ -52,7 +57,8 @@ package final class SeedFile: Sendable {
 
     /// Whether a file in a state directory is such a copy, complete or not.
     package static func isOwnName(_ name: String) -> Bool {
-        name == temporaryName || name.utf8.count == 16 + nameSuffix.utf8.count && name.hasSuffix(nameSuffix)
+        name == temporaryName || name == restName
+            || name.utf8.count == 16 + nameSuffix.utf8.count && name.hasSuffix(nameSuffix)
     }
 
     /// Visits every URL, and then checks the file against its record.

@@ -1,3 +1,4 @@
+import Glibc
 import MocraFastPath
 
 /// Writes a `SeedFile`. An unfinished file is removed.
@@ -10,6 +11,7 @@ package final class SeedFileWriter {
     private var hasher = ContentHasher()
     private var count = 0
     private var byteCount = 0
+    private var best: BestSeeds = BestSeeds()
 
     /// - Parameter directory: Nil keeps the file in memory.
     package init(directory: String?) throws(StoreError) {
@@ -25,7 +27,23 @@ package final class SeedFileWriter {
         }
     }
 
+    /// The file begins with the best ranked seeds, wherever the list has them.
     package func append(_ seed: Seed) throws(StoreError) {
+        guard seed.rank != nil else { return try write(seed) }
+        for other in best.add(seed) { try write(other) }
+    }
+
+    package func append(contentsOf file: SeedFile) throws(StoreError) {
+        // This checks the file against its digest.
+        try file.forEachLine { _ in }
+        var offset = 0
+        while case (let seeds, let end) = try file.read(at: offset, countMax: 1_000), !seeds.isEmpty {
+            for seed in seeds { try write(seed) }
+            offset = end
+        }
+    }
+
+    private func write(_ seed: Seed) throws(StoreError) {
         try append(line: seed.isBareDomain ? seed.url.href + "\t" : seed.url.href)
     }
 
@@ -41,16 +59,31 @@ package final class SeedFileWriter {
 
     /// Makes the file durable under its final name. Call it once.
     package func finish() throws(StoreError) -> SeedFile {
+        let first = best.take()
+        guard count > 0, !first.isEmpty else {
+            for seed in first { try write(seed) }
+            return try publish()
+        }
+        let rest = try publish(as: SeedFile.restName)
+        defer { if let file { unsafe unlink(file.directory + "/" + SeedFile.restName) } }
+        let whole = try SeedFileWriter(directory: file?.directory)
+        for seed in first { try whole.write(seed) }
+        try whole.append(contentsOf: rest)
+        return try whole.publish()
+    }
+
+    /// - Parameter name: Nil for the one that the content gives it.
+    private func publish(as name: String? = nil) throws(StoreError) -> SeedFile {
         try flush()
         let record = SeedFile.Record(digest: hasher.finish().description, count: count, byteCount: byteCount)
         guard let file else { return SeedFile(record, path: record.fileName, storage: .memory(buffer)) }
-        let path = file.directory + "/" + record.fileName
+        let path = file.directory + "/" + (name ?? record.fileName)
         do throws(FileDescriptor.Failure) {
             try file.copy.publish(as: path)
         } catch {
             throw Self.unwritable(path, error)
         }
-        return try SeedFile(record, directory: file.directory)
+        return try SeedFile(record, path: path)
     }
 
     private func flush() throws(StoreError) {

@@ -39,7 +39,7 @@ extension WarningCode {
             remedy: "--exclude the filter parameters"),
         WarningCode(
             "growing_url", .note,
-            cause: "URLs grew from link to link beyond frontier.max_url_length",
+            cause: "URLs grew from link to link beyond 2,048 bytes",
             remedy: "this is usually a trap, which --exclude avoids"),
         WarningCode(
             "pattern_unmatched", .possibleLoss,
@@ -144,7 +144,7 @@ extension WarningCode {
         WarningCode(
             "sitemap_seed", .possibleLoss,
             cause: "a seed is a sitemap or a feed, and its entries were not followed",
-            remedy: "pass the saved file to --from, or add --sitemap. In a spider, yield requests for them",
+            remedy: "add --sitemap. In a spider, yield requests for them",
             see: "guides/crawl.md#seeds-and-sitemaps"),
         WarningCode(
             "sitemap_unreadable", .possibleLoss, hidesPages: true,

@@ -8,8 +8,8 @@ extension WarningCode {
             see: "guides/proxies.md"),
         WarningCode(
             "cookie_gate", .possibleLoss, hidesPages: true,
-            cause: "pages seem to require cookies",
-            remedy: "use --cookies or --cookie-file, or options.session = true in a module",
+            cause: "pages ask for cookies, although they get those that their site sets",
+            remedy: "pass the cookies of a browser with --cookie-file, or use --render auto",
             see: "guides/sessions.md"),
         WarningCode(
             "form_rejected", .possibleLoss, hidesPages: true,
@@ -65,7 +65,7 @@ extension WarningCode {
         WarningCode(
             "redirect_cycle", .possibleLoss,
             cause: "URLs redirect back to themselves",
-            remedy: "if the site expects a cookie, use --cookies"),
+            remedy: "inspect one with mocra fetch"),
         WarningCode(
             "redirect_limit", .possibleLoss, hidesPages: true,
             cause: "redirect chains were too long, and were abandoned",
@@ -99,10 +99,6 @@ extension WarningCode {
             cause: "many inputs of a list, or many saved files, ended at one URL or body",
             remedy: "if that is a placeholder, drop the rows with this URL or hash",
             see: "guides/crawl.md#stand-ins"),
-        WarningCode(
-            "session_ids", .note,
-            cause: "the session id parameter \"…\" was removed from links",
-            remedy: "if pages are missing, use --cookies or --set frontier.strip_session_ids=false"),
         WarningCode(
             "session_refused", .possibleLoss,
             cause: "pages returned 401: the session has expired, or may not open them",

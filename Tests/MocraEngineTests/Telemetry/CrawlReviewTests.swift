@@ -28,7 +28,7 @@ struct CrawlReviewTests {
             try Request(String($0), base: page)
         }
         let cookies = links.contains("seller") ? "visit=1" : "id=\(Self.token)"
-        let result = SessionIDs.removal(from: requests, on: page, cookies: { cookies })?.requests ?? requests
+        let result = SessionIDs.removal(from: requests, on: page, cookies: { cookies }) ?? requests
         let targets = result.map(\.url.requestTarget).joined(separator: " ")
         #expect(targets.replacing(Self.token, with: "$") == expected)
     }
@@ -46,7 +46,7 @@ struct CrawlReviewTests {
             let hasScript = StubPage(bytes.span)?.hasScript == true
             #expect(!hasScript || text.contains("<script"))
             let request = try Request("http://a.test/" + text)
-            guard let url = SessionIDs.removal(from: [request], on: page, cookies: { "" })?.requests[0].url
+            guard let url = SessionIDs.removal(from: [request], on: page, cookies: { "" })?[0].url
             else { continue }
             #expect(url.host == "a.test" && url.href.count < request.url.href.count)
         }

@@ -59,7 +59,7 @@ def varied_inputs(lab):
     paths = [("/", 200), ("/", 200), ("/#top", 200), ("/a", 200), ("/b", 200), ("/gone", 404), ("/busy", 429)]
     paths += [
         ("/private", "robots"),
-        ("/noindex", "robots"),
+        ("/noindex", 200),
         ("/to-refused", "robots"),
         ("/loop", "redirect_loop"),
     ]
@@ -80,7 +80,7 @@ def test_every_input_has_one_row(lab):
         assert [(row["input"], outcome(row)) for row in found] == inputs
         assert [row["input_line"] for row in found] == list(range(3, len(inputs) + 3))
         assert (found[3]["url"], found[3]["title"]) == (other.url + "/", "Other")
-        assert found[3]["redirect_chain"] == [site.url + "/a"] and found[8]["title"] is None
+        assert found[3]["redirect_chain"] == [site.url + "/a"] and found[8]["title"] == "Hidden"
         assert summary["ledger"]["dead"] == 0
         assert {warning["code"]: warning["count"] for warning in summary["warnings"]}["invalid_inputs"] == 4
     assert not {"/linked", "/private"} & set(site.paths) and "/no" not in other.paths
@@ -331,7 +331,6 @@ def module(**keys):
 def check_dispatch_and_retry(lab, nodes):
     inputs, site, _ = varied_inputs(lab)
     site.pages["/untitled"] = Reply("no title")
-    inputs = [(text, 200 if text.endswith("/noindex") else result) for text, result in inputs]
     inputs.append((site.url + "/untitled", "parse"))
     run_id = nodes[0].dispatch("homes", seeds=[text for text, _ in inputs])
 

@@ -77,8 +77,9 @@ def test_the_wanted_url_is_fetched_or_a_warning_says_why_not(lab, goal):
             is_fetched = (f"/entry/{content}" if content in LISTS else f"/{content}") in site.paths
             # Only these may be left out with a warning.
             codes = {"media_skipped"} if content == "a.mp4" else set()
-            if content in LISTS.keys() - PAGES and (goal == "fields" or content in ("sitemap", "opml")):
-                codes = {"sitemap_seed" if route == "seed" else "linked_list_unread"}
+            is_unread = goal == "fields" or content in ("sitemap", "opml")
+            if content in LISTS.keys() - PAGES and is_unread and route != "seed":
+                codes = {"linked_list_unread"}
             if not (is_fetched or codes & warnings(summary).keys() or exception(content, route, place, goal)):
                 silent.append((content, route, place))
     assert not silent, silent

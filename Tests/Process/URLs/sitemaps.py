@@ -94,7 +94,10 @@ def test_only_a_seed_is_expanded_and_only_if_it_lists_urls(lab: Lab) -> None:
     site = indexed_site(lab, 1, 1)
     site.pages["/"] = links("/map0")
     assert set(crawl(lab, site)[0]) == {"/", "/map0"}
-    for other in (Reply(f"{site.url}/map0\n", "text/plain"), Reply("<svg><url><loc>/map0</loc></url>", XML)):
+    for other in (
+        Reply(f"See:\n{site.url}/map0\n", "text/plain"),
+        Reply("<svg><url><loc>/map0</loc></url>", XML),
+    ):
         site.pages["/"] = other
         items, summary = crawl(lab, site)
         assert (set(items), warnings(summary)) == ({"/"}, {"seeds_without_links": 1})
@@ -106,7 +109,7 @@ def test_a_crawl_that_reads_the_seed_itself_gets_a_hint(lab: Lab) -> None:
     (lab.directory / "module.toml").write_text(
         '[[modules]]\nname = "m"\n[[modules.nodes]]\nkey = "first"\nfields = { title = "css:title" }\n'
     )
-    for flags in (["--select", "first=xpath://loc"], ["--changes"], ["--module", "module.toml"]):
+    for flags in (["--select", "first=xpath://loc"], ["--module", "module.toml"]):
         site.requests.clear()
         done = run(lab, "crawl", site.url, *FAST, *flags, "--fresh", "-o", "items.jsonl", "--json")
         assert "sitemap_seed" in warnings(json.loads(done.stdout)), flags

@@ -241,19 +241,11 @@ private struct TextScan {
         return min(end + 1, body.count)
     }
 
-    /// Adds an image's file name as a piece, including its digits: it is the content of a gallery page.
+    /// Adds an image's file name as a piece, including its digits: it is the content of a gallery page. Its
+    /// whole URL is only a figure, because a trap may vary that.
     private mutating func takePicture(_ body: Span<UInt8>, _ tag: Range<Int>) {
-        guard let source = tag.first(where: { body.hasPrefix(ignoringCase: "src=", at: $0) }) else { return }
-        var name: UInt64 = 0
-        for index in source + 4..<max(source + 4, tag.upperBound) {
-            let byte = body[index]
-            if ASCII.isWhitespace(byte) || byte == UInt8(ascii: "?") { break }
-            if byte == UInt8(ascii: "/") {
-                name = 0
-            } else if byte != UInt8(ascii: "\""), byte != UInt8(ascii: "'") {
-                name = TextWord.joined(name, UInt64(byte) + 1)
-            }
-        }
-        if name != 0 { pieces.append(TextPiece(whole: name, bare: name)) }
+        let picture = PictureTag(body.extracting(tag))
+        if picture.name != 0 { pieces.append(TextPiece(whole: picture.name, bare: picture.name)) }
+        if picture.url != 0 { figures = TextWord.joined(figures, picture.url) }
     }
 }

@@ -104,7 +104,8 @@ private struct ListPage: Node {
         } else if features?.links == nil {
             response.scanWithoutLinks()
         }
-        let isIndexable = keepsNoindex || !response.robots.forbidsIndexing(at: response.fetchedAt)
+        let isIndexable =
+            keepsNoindex || context.keepsNoindex || !response.robots.forbidsIndexing(at: response.fetchedAt)
         found.features = try await features?.fields(of: response, isIndexable: isIndexable, &output)
         if isIndexable || found.features?.file != nil {
             extract(from: response, into: &found, context, &output)

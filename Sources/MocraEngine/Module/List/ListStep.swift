@@ -75,7 +75,7 @@ private struct ListRow: JSONRepresentable {
 
     init(_ failure: FetchFailure, of request: Request, _ context: ParseContext, _ columns: ListColumns) {
         self.columns = columns
-        url = request.url
+        url = context.redirectChain.isEmpty ? request.reportedURL(after: failure) : request.url
         redirectChain = context.redirectChain
         self.failure = failure
         answer = nil

@@ -94,7 +94,7 @@ extension Span<UInt8> {
 }
 
 extension StubPage {
-    init?(_ response: borrowing Response, textBytesMax: Int) {
+    init?(_ response: borrowing Response, textBytesMax: Int = noticeBytesMax) {
         let page: StubPage? = response.withBody { body in
             unsafe body.withUnsafeBytes {
                 unsafe StubPage($0.bindMemory(to: UInt8.self).span, textBytesMax: textBytesMax)

@@ -28,19 +28,20 @@ final class SessionCookies: Sendable {
     let moduleNames: [String]
     /// By module, whether its requests have a session.
     let isUsed: [Bool]
-    /// For the modules that neither have a session nor rule one out.
-    let gates: [Int: CookieGates]
+    /// The modules that neither have a session nor rule one out. They get one where a site needs it.
+    let undecided: Set<Int>
+    let lostShortcuts: LostShortcuts = LostShortcuts()
     private let limits: CookieJar.Limits
     private let parts: [Part]
 
     /// - Parameter limits: Of each jar.
     init(
-        moduleNames: [String], isUsed: [Bool], gates: [Int: CookieGates] = [:],
+        moduleNames: [String], isUsed: [Bool], undecided: Set<Int> = [],
         limits: CookieJar.Limits = CookieJar.Limits()
     ) {
         self.moduleNames = moduleNames
         self.isUsed = isUsed
-        self.gates = gates
+        self.undecided = undecided
         var share = limits
         share.bytesMax = limits.bytesMax / Self.partCount
         self.limits = share
@@ -51,7 +52,7 @@ final class SessionCookies: Sendable {
 
     /// Whether a module stores and sends cookies for a URL.
     func applies(to url: WebURL, module: Int) -> Bool {
-        isUsed[module] || gates[module]?.contains(url) == true
+        isUsed[module] || lostShortcuts.contains(.cookies, at: url) && undecided.contains(module)
     }
 
     /// The Cookie header for a request; nil if no cookie matches.
@@ -139,7 +140,7 @@ final class SessionCookies: Sendable {
 
     /// Restores a stored cookie.
     func restore(_ row: CookieRow, module: Int) {
-        gates[module]?.insert(site: row.site)
+        if undecided.contains(module) { lostShortcuts.insert(.cookies, of: row.site[...].stableHash) }
         part(of: row.site).jars.withLock {
             $0[Session(module: module, name: row.session), default: CookieJar(limits: limits)]
                 .restore(row.entry, site: row.site)

@@ -10,12 +10,9 @@ extension SessionCookies {
     /// - Parameter isDefault: Whether modules that do not set `session` get one.
     private convenience init?(_ modules: [CompiledModule], isDefault: Bool) {
         let isUsed = modules.map { $0.usesSession ?? isDefault }
-        var gates: [Int: CookieGates] = [:]
-        for index in modules.indices where !isUsed[index] && modules[index].usesSession == nil {
-            gates[index] = CookieGates()
-        }
-        guard isUsed.contains(true) || !gates.isEmpty else { return nil }
-        self.init(moduleNames: modules.map(\.name), isUsed: isUsed, gates: gates)
+        let undecided = Set(modules.indices.filter { !isUsed[$0] && modules[$0].usesSession == nil })
+        guard isUsed.contains(true) || !undecided.isEmpty else { return nil }
+        self.init(moduleNames: modules.map(\.name), isUsed: isUsed, undecided: undecided)
     }
 
     /// The jars of an in-memory run; nil if no module needs any.

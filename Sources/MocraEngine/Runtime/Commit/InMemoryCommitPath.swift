@@ -74,6 +74,7 @@ final class InMemoryCommitPath: CommitPath {
         } else if let alias = context.urlRules.ownership.plainIdentity(of: entry.payload) {
             queue.frontier.markSeen(alias)
         }
+        route(page.requeued.map { builder.candidate($0.page, depth: $0.depth) })
         if !page.output.isFinished, let source = items.source {
             let candidates = builder.candidates(
                 of: page.output, from: entry, RequestLineages(parent: source.page), seen: &queue.frontier)
@@ -83,6 +84,13 @@ final class InMemoryCommitPath: CommitPath {
             page.onDiscovery?(
                 candidates.found.filter { queue.frontier.admission.refusal(of: $0) == nil }.map(\.url))
             start(router.route(page, from: entry))
+            guard let more = page.output.moreEntries else { return }
+            for index in more.sliceIndices {
+                let slice = builder.candidates(
+                    more.requests(inSlice: index), from: RequestSource(entry), nil, seen: &queue.frontier)
+                statistics.count(slice)
+                route(slice.found)
+            }
         }
     }
 

@@ -46,6 +46,10 @@ final class PersistentCommitPath: CommitPath {
     // MARK: Pages
 
     func commit(_ page: Attempt) async -> Verdict? {
+        if page.output.moreEntries != nil, page.participant == nil, let failure = await admitEntries(of: page)
+        {
+            return failure
+        }
         if durable.sieve.holdsPages { await waitForBatch() }
         if backlog.isFull { await waitForBacklog() }
         let (id, commit) = (page.id, prepare(page))
@@ -71,6 +75,25 @@ final class PersistentCommitPath: CommitPath {
             isDuringHandover: context.lifeCycle.handover?.isOpen == true, at: .now())
         if page.entry.holdsSession { await awaitDeliveries() }
         finish(page, consume commit)
+        return nil
+    }
+
+    /// Admits the later entries of a large sitemap, before its page is done. A crash repeats that.
+    @inline(never)
+    private func admitEntries(of page: Attempt) async -> Verdict? {
+        guard let more = page.output.moreEntries else { return nil }
+        for index in more.sliceIndices {
+            var listed = ListedURLs()
+            let slice = builder.candidates(
+                more.requests(inSlice: index), from: RequestSource(page.entry), nil, seen: &listed)
+            statistics.count(slice)
+            do throws(StoreError) {
+                _ = try await durable.requeues.add(
+                    queue.frontier.admission.withRefusals(slice.found), known: slice.known, isAgain: false)
+            } catch {
+                return .failRun(.store(error))
+            }
+        }
         return nil
     }
 
@@ -139,6 +162,7 @@ final class PersistentCommitPath: CommitPath {
         if let redirect = page.next {
             candidates.found.insert(builder.candidate(redirect, depth: entry.depth), at: 0)
         }
+        candidates.found += page.requeued.map { builder.candidate($0.page, depth: $0.depth) }
         if !routed.tasks.isEmpty, entry.payload.isRepeatable {
             let origin = FrontierStore.originRow(of: entry, durable.frontier.modules)
             for index in routed.tasks.indices { routed.tasks[index].origin = origin }

@@ -266,8 +266,14 @@ final class CandidateBuilder: Sendable {
     private func verdict(on pending: borrowing PendingRequest, _ depth: Int, _ patterns: URLFilter.Patterns?)
         -> LinkRules.Verdict
     {
-        rules.verdict(
+        var verdict = rules.verdict(
             on: pending.request, role(of: pending), module: pending.moduleIndex, depth: depth, patterns)
+        if rules.hasOutgrown(pending.request.url, parent: pending.parent), verdict.refusal == nil,
+            verdict.role != .carrier
+        {
+            verdict.refusal = .urlTooLong
+        }
+        return verdict
     }
 
     private func candidate(

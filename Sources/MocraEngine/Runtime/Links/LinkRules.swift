@@ -30,6 +30,9 @@ final class LinkRules: Sendable {
     let seedScope: SeedScope?
     /// Nil unless links to mirrors lead to their originals.
     let mirrors: Mirrors?
+    private let lostShortcuts: LostShortcuts?
+    /// Whether a URL that has grown from its page's has a lower limit. Not if the user has set one.
+    private let limitsGrowth: Bool
     /// By module.
     private let scopes: [CrawlScope]
     /// The query parameters that links lose. Nil for none.
@@ -39,7 +42,8 @@ final class LinkRules: Sendable {
 
     init(
         _ settings: FrontierConfiguration, _ filter: URLFilter, scopes: [CrawlScope],
-        seedScope: SeedScope? = nil, mirrors: Mirrors? = nil, linkedFiles: FileSaving? = nil
+        seedScope: SeedScope? = nil, mirrors: Mirrors? = nil, linkedFiles: FileSaving? = nil,
+        lostShortcuts: LostShortcuts? = nil
     ) {
         canonicalization = settings.canonicalization
         self.filter = filter
@@ -49,6 +53,8 @@ final class LinkRules: Sendable {
         self.seedScope = seedScope
         self.mirrors = mirrors
         self.linkedFiles = linkedFiles
+        self.lostShortcuts = lostShortcuts
+        limitsGrowth = settings.maxURLLength == FrontierConfiguration().maxURLLength
         self.scopes = scopes
         let dropped: [String] = settings.droppedParameters
         droppedParameters = dropped.isEmpty ? nil : URLTrackingParameters(dropped)
@@ -76,18 +82,24 @@ final class LinkRules: Sendable {
     /// - Parameter isFromPage: False for a seed, which is not moved from a mirror to its original.
     func normalize(_ request: inout Request, isFromPage: Bool) {
         request.normalizeURL(canonicalization)
-        if isFromPage, let original = mirrors?.original(of: request.url), request.isSafe,
+        if isFromPage, let original = original(of: request.url), request.isSafe,
             !request.headers.contains(where: { Redirects.isBoundToOrigin($0.name) })
         {
+            request.writtenURL = request.writtenURL ?? request.url
             request.url = original
         }
+    }
+
+    private func original(of url: WebURL) -> WebURL? {
+        guard let original = mirrors?.original(of: url) else { return nil }
+        return lostShortcuts?.contains(.mirror, at: url) == true ? nil : original
     }
 
     /// Whether `PageLinks.plainURLs` gives canonical URLs for this base, as far as `keepsPlain(_:)` agrees.
     ///
     /// A plain reference has no query and no escape of its own, so only its base can need rewriting.
     func keepsPlainLinks(of base: WebURL) -> Bool {
-        guard canonicalization.contains(.fragment), mirrors?.original(of: base) == nil,
+        guard canonicalization.contains(.fragment), original(of: base) == nil,
             base.foldingSpelling == base, droppingParameters(of: base) == nil,
             linkedFiles == nil || hasInScope(base, module: 0)
         else { return false }
@@ -97,7 +109,15 @@ final class LinkRules: Sendable {
 
     @inline(__always)
     func keepsPlain(_ url: Span<UInt8>) -> Bool {
-        !canonicalization.contains(.trailingSlash) || url[url.count - 1] != UInt8(ascii: "/")
+        url.count <= URLGrowth.lengthMax
+            && (!canonicalization.contains(.trailingSlash) || url[url.count - 1] != UInt8(ascii: "/"))
+    }
+
+    /// Whether a link is too long, given that it has grown from the URL of its page.
+    @inline(__always)
+    func hasOutgrown(_ url: WebURL, parent: WebURL?) -> Bool {
+        guard url.href.utf8.count > URLGrowth.lengthMax, limitsGrowth, let parent else { return false }
+        return URLGrowth.hasGrown(url, from: parent)
     }
 
     // MARK: Verdicts

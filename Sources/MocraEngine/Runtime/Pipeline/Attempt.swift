@@ -36,12 +36,19 @@ final class Attempt: @unchecked Sendable {
     var isBodyReplaced: Bool = false
     /// Set if the site has sent another page in place of the requested one.
     var standIn: StandIn?
+    /// Whether it gets its item despite `noindex`, and whether it is a seed that has this directive.
+    var keepsNoindex: Bool = false
+    var isNoindexSeed: Bool = false
+    /// Set if a shortcut may have caused the response.
+    var symptom: ShortcutMachine.Symptom?
 
     // MARK: Result
 
     var output: NodeOutput = NodeOutput()
     /// The request that takes the page's place, such as the target of its redirect.
     var next: PendingRequest?
+    /// Earlier pages that its commit queues again.
+    var requeued: [(page: PendingRequest, depth: Int)] = []
     /// Warnings about what the page's output lacks. They are dropped if the attempt leaves the page queued.
     var gaps: PageGaps = PageGaps()
     /// What the user's rules have made of the page. Like `gaps`, they count once the page has ended.

@@ -70,9 +70,10 @@ final class StepRunner {
 
     @inline(never)
     private func stepCall(_ attempt: Attempt) -> StepCall {
-        StepCall(
-            module: attempt.module, node: attempt.page.nodeIndex, parses: attempt.decision == .parse,
-            leases.parseContext(attempt.id, at: attempt.record.at, fetchMs: attempt.record.fetchMs),
+        var place = leases.parseContext(attempt.id, at: attempt.record.at, fetchMs: attempt.record.fetchMs)
+        place.keepsNoindex = attempt.keepsNoindex
+        return StepCall(
+            module: attempt.module, node: attempt.page.nodeIndex, parses: attempt.decision == .parse, place,
             context.modules, pipeline.output)
     }
 

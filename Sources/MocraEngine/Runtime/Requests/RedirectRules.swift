@@ -22,15 +22,12 @@ struct RedirectRules: Sendable {
         } else if next.redirectChain.contains(target) {
             // After a POST the same URL is another request.
             if page.request.method == next.request.method { gaps.add(.redirectLoop(target)) }
-        } else if PageReview.isCookieNotice(target),
-            cookies?.gates[module]?.setCookie(next.redirectChain) == true
-        {
-            gaps.add(.cookieGate(next.redirectChain[0]))
         }
         let carriesWork = context.modules[module].nodes[page.nodeIndex].rules?.reach.carriesWork == true
         // A step that carries work ignores the scope, so its redirects do not extend it.
         if page.isStart, !carriesWork {
             followSeed(next.redirectChain[0], to: target, on: page.request.url, module: module)
+            if status == 301 || status == 308 { followMove(to: next, on: page.request.url) }
         }
         // A spider's `dont_filter` covers the target, as in Scrapy. A flag that was set for a cookie redirect
         // above has the root lineage, and is not passed on.
@@ -52,9 +49,22 @@ struct RedirectRules: Sendable {
 
     /// Extends the scope to the target of a seed's redirect. The row is written before the page's commit.
     func followSeed(_ seed: WebURL, to target: WebURL, on page: WebURL, module: Int) {
-        guard let row = context.urlRules.links.seedScope?.follow(seed, to: target, module: module) else {
-            return
-        }
-        context.storage.putMeta(row.key, row.value, host: page.host)
+        store(context.urlRules.links.seedScope?.follow(seed, to: target, on: page, module: module), page)
+    }
+
+    /// Extends the scope to another domain, if a seed's permanent redirect says that its site has moved.
+    ///
+    /// - Parameter page: The page whose commit the row must precede. Nil for the target itself.
+    func followMove(to next: PendingRequest, on page: WebURL? = nil) {
+        let (module, target) = (next.moduleIndex, next.request.url)
+        guard next.nodeIndex == 0, let seed = next.redirectChain.first,
+            page.map({ context.urlRules.links.hasInScope($0, module: module) }) != false,
+            context.modules[module].isSiteCrawl
+        else { return }
+        store(context.urlRules.links.seedScope?.move(seed, to: target, module: module), page ?? target)
+    }
+
+    private func store(_ row: SeedScope.Row?, _ page: WebURL) {
+        if let row { context.storage.putMeta(row.key, row.value, host: page.host) }
     }
 }

@@ -6,6 +6,7 @@ final class RunSessions: Sendable {
     let cookies: SessionCookies?
     /// By module: whether it sends cookies from the start.
     let hasSession: [Bool]
+    let lostShortcuts: LostShortcuts
 
     private let modules: [CompiledModule]
     /// By module. Nil for a module with one session or none.
@@ -14,6 +15,7 @@ final class RunSessions: Sendable {
     init(_ modules: [CompiledModule], cookies: SessionCookies?) {
         self.modules = modules
         self.cookies = cookies
+        lostShortcuts = cookies?.lostShortcuts ?? LostShortcuts()
         hasSession = modules.indices.map {
             cookies?.isUsed[$0] == true || modules[$0].headers.contains(where: \.isCookie)
         }
@@ -42,8 +44,8 @@ final class RunSessions: Sendable {
     /// Stores the cookies that a response sets. Returns nil if none changed.
     func takeCookies(_ response: borrowing Response, module: Int) -> CookieChanges? {
         guard let cookies else { return nil }
-        if let target = response.redirectTarget, let gates = cookies.gates[module] {
-            gates.redirected(
+        if let target = response.redirectTarget, cookies.undecided.contains(module) {
+            lostShortcuts.redirected(
                 response.url, after: response.redirectChain, to: target,
                 setsCookie: response.header("set-cookie") != nil)
         }
@@ -56,6 +58,14 @@ final class RunSessions: Sendable {
         return cookies.take(
             fields, from: response.url, of: Self.session(of: response.request, module),
             at: response.fetchedAt)
+    }
+
+    /// Whether a module gets cookies only where a site needs them.
+    func mayOmitCookies(module: Int) -> Bool { cookies?.undecided.contains(module) == true }
+
+    /// Stores cookies that an earlier response has set, in a page's session.
+    func take(_ fields: [String], from url: WebURL, for page: PendingRequest) -> CookieChanges? {
+        cookies?.take(fields, from: url, of: Self.session(of: page.request, page.moduleIndex), at: .now())
     }
 
     /// The cookies with which a page's browser starts. Nil if the page has no session.

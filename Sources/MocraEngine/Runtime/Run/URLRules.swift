@@ -25,7 +25,8 @@ final class URLRules: Sendable {
             plan.configuration.frontier, plan.filter, scopes: scopes,
             seedScope: state == nil ? SeedScope(plan.modules) : state?.seedScope,
             mirrors: mergesMirrors && plan.modules.allSatisfy(\.mergesMirrors) ? Mirrors() : nil,
-            linkedFiles: plan.modules.lazy.compactMap(\.linkedFiles).first)
+            linkedFiles: plan.modules.lazy.compactMap(\.linkedFiles).first,
+            lostShortcuts: sessions.lostShortcuts)
         seedDomains =
             lifeCycle is ShardLifeCycle ? Set(scopes.flatMap(\.listedHosts).map(DomainBudgets.domain)) : nil
         seedIndexes = scopes.compactMap(\.seedIndex)

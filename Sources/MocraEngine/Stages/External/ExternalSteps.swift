@@ -92,7 +92,7 @@ private final class ExternalStage: ResponseStage, VerdictStage {
         case .redirect where step.takes(status: response.status, of: request):
             attempt.decision = .status(isDeadLetter: false)
         case .parse where Self.mayRefresh(response) && !step.takesRefresh(of: request):
-            PageRefresh.follow(response, attempt, redirectsMax: context.retries.classifier.maxRedirects)
+            attempt.followRefresh(of: response, redirectsMax: context.retries.classifier.maxRedirects)
         case .status(isDeadLetter: true) where response.status == 429 || response.status == 503:
             if step.takes(status: response.status, of: request) || step.handlesFailure(of: request) {
                 attempt.decision = .status(isDeadLetter: false)

@@ -80,7 +80,9 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
 
     /// Makes a page's request conditional if it can be.
     func addHeaders(to headers: inout [HeaderField], of page: PendingRequest) {
-        guard page.place != nil, let pass = passes[page.moduleIndex] else { return }
+        guard page.place != nil, let pass = passes[page.moduleIndex],
+            !context.sessions.lostShortcuts.contains(.validators, at: page.request.url)
+        else { return }
         do throws(StoreError) {
             guard let validators = try pass.validators(for: page) else { return }
             if !validators.entityTag.isEmpty {
@@ -154,6 +156,8 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
         var outcome = PageVisit.outcome(
             of: attempt.record, wasParsed: attempt.output.validators != nil, isRedirected: attempt.next != nil
         )
+        // A 304 would hide from the next pass that the page forwards, or that its site is a preview.
+        if attempt.next != nil || attempt.isNoindexSeed { attempt.output.validators = nil }
         if attempt.gaps.isWithheld { outcome = .refused }
         // The item of a file that cannot be fetched still exists, and says what went wrong.
         if attempt.rules?.reach == .itemFile, !attempt.output.items.isEmpty { outcome = .content }

@@ -35,7 +35,7 @@ final class PageHookStage: Feature, ResponseStage, SideResponseStage {
         if case .retry = attempt.decision {
             hooks.refused(response.url, response.status, response.retryAfterMs)
         }
-        if attempt.decision == .parse { PageRefresh.follow(response, attempt, redirectsMax: redirectsMax) }
+        if attempt.decision == .parse { attempt.followRefresh(of: response, redirectsMax: redirectsMax) }
         return .next
     }
 

@@ -29,14 +29,12 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
         if response.parent == nil, call.parses, forbidsLinks(response, call) {
             output.warn(CrawlWarning("seed_nofollow", example: response.url.href))
         }
-        let usesCookies = context.sessions.cookies?.isUsed[module] == true
-        if !usesCookies { review.removeSessionIDs(&output, of: response) }
+        context.removeSessionIDs(&output, of: response, module: module)
         let hasData = !modules[module].listsPages && !(output.items.isEmpty && output.dispatches.isEmpty)
-        if !hasData, !hasOwnLimit, let need = PageReview.need(of: response, output: output) {
-            switch need {
-            case .javaScript: if response.rendering == nil { output.warn(.needsJavaScript(response.url)) }
-            case .cookies: if !usesCookies { output.warn(.cookieGate(response.url)) }
-            }
+        if !hasData, !hasOwnLimit, response.rendering == nil,
+            PageReview.needsJavaScript(response, output: output)
+        {
+            output.warn(.needsJavaScript(response.url))
         }
         guard response.parent == nil, modules[module].listsPages, output.hasRequests,
             let refresh = response.page.links.first(where: { $0.kind == .metaRefresh })

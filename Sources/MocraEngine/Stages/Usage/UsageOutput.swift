@@ -54,9 +54,7 @@ final class UsageOutput: Feature, ResponseStage, VerdictStage {
         }
         if gate.followsLinks(of: attempt, usage), attempt.isInScope {
             gate.context.followLinks(of: response, attempt)
-            if gate.context.sessions.cookies?.isUsed[attempt.module] != true {
-                gate.context.urlRules.review.removeSessionIDs(&attempt.output, of: response)
-            }
+            gate.context.removeSessionIDs(&attempt.output, of: response, module: attempt.module)
         }
         return await gate.withhold(attempt, reason: reason)
     }

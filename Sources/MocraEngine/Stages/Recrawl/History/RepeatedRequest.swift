@@ -68,7 +68,7 @@ enum RepeatedRequest {
 extension PageTrail {
     /// Nil if the output has anything that a later pass could not repeat.
     init?(_ output: NodeOutput, items: [PageVisit.Item]) {
-        guard output.dispatches.isEmpty, !output.isFinished, !output.stopsRun,
+        guard output.dispatches.isEmpty, !output.isFinished, !output.stopsRun, output.moreEntries == nil,
             output.listedRequests.allSatisfy(RepeatedRequest.isLasting)
         else { return nil }
         self.init()

@@ -1,0 +1,189 @@
+import MocraFastPath
+
+/// Ways in which a request differs from a browser's, to save work.
+struct Shortcut: OptionSet, Sendable {
+    let rawValue: UInt8
+
+    /// Its link has lost a session id.
+    static let sessionID: Shortcut = Shortcut(rawValue: 1)
+    /// Its link named a mirror.
+    static let mirror: Shortcut = Shortcut(rawValue: 2)
+    /// It lacks the cookies that its site has set.
+    static let cookies: Shortcut = Shortcut(rawValue: 4)
+    /// It is conditional.
+    static let validators: Shortcut = Shortcut(rawValue: 8)
+}
+
+/// Decides when a request of one site is repeated as a browser would send it, and remembers the pages to
+/// fetch again if that gives another response.
+struct ShortcutMachine: Sendable {
+    /// A response that a shortcut may have caused.
+    struct Symptom: Sendable {
+        /// Equal for the responses that failed alike, or that collapse into one page.
+        var signature: UInt64
+        var shortcuts: Shortcut
+        /// How many such responses call for a test.
+        var needed: UInt8
+        /// Whether an unchanged test explains them all. One broken link says little about the next.
+        var isExplainedByOne: Bool = true
+    }
+
+    /// A page that has ended with a symptom.
+    struct Suspect: Sendable {
+        var page: PendingRequest
+        var depth: Int
+        var signature: UInt64 = 0
+        var shortcuts: Shortcut = []
+    }
+
+    enum Action: Sendable {
+        /// The response counts.
+        case accept
+        /// The caller repeats the request, and then calls `tested`.
+        case test
+        /// Another page is being tested. The caller asks again later.
+        case wait
+    }
+
+    private struct Doubt: Sendable {
+        let signature: UInt64
+        var count: Int
+        /// The count at which a response is tested. 0 for never.
+        var dueAt: Int
+    }
+
+    private static let doubtsMax: Int = 32
+    private static let suspectsMax: Int = 64
+    /// The tests that may show no difference, before a site keeps its shortcuts for good.
+    private static let vainTestsMax: Int = 16
+
+    var cookies: OfferedCookies = OfferedCookies()
+    /// Whether its row is out of date.
+    var isChanged: Bool = false
+    private(set) var suspects: [Suspect] = []
+    private var doubts: [Doubt] = []
+    private var vainTests: Int = 0
+    private var isTesting: Bool = false
+    /// The latest successful pages, if they have one size, and the hash of their text. The first has none.
+    private var run: (bytes: Int, text: UInt64?, pages: [Suspect]) = (-1, nil, [])
+
+    init() {}
+
+    // MARK: Events
+
+    /// Returns whether the page before had the same size. Only then is its text worth a hash.
+    mutating func succeeded(_ page: Suspect, bytes: Int) -> Bool {
+        guard bytes != run.bytes else { return true }
+        run = (bytes, nil, [page])
+        return false
+    }
+
+    /// Returns whether the page before had the same text. Both are then suspects for this symptom.
+    mutating func read(_ page: Suspect, as symptom: Symptom) -> Bool {
+        guard run.text == symptom.signature else {
+            run.pages = (run.text == nil ? run.pages : []) + [page]
+            run.text = symptom.signature
+            return false
+        }
+        for earlier in exchange(&run.pages, with: []) { suspect(earlier, of: symptom) }
+        return true
+    }
+
+    mutating func saw(_ symptom: Symptom, on page: Suspect) -> Action {
+        guard vainTests < Self.vainTestsMax else { return .accept }
+        var doubt =
+            doubts.first { $0.signature == symptom.signature }
+            ?? Doubt(signature: symptom.signature, count: 0, dueAt: Int(symptom.needed))
+        guard doubt.dueAt > 0 else { return .accept }
+        guard !isTesting else { return .wait }
+        doubt.count += 1
+        doubts.removeAll { $0.signature == symptom.signature }
+        doubts = doubts.suffix(Self.doubtsMax - 1) + [doubt]
+        isTesting = doubt.count >= doubt.dueAt
+        if !isTesting { suspect(page, of: symptom) }
+        return isTesting ? .test : .accept
+    }
+
+    /// - Parameter differs: Nil if the test got no response.
+    mutating func tested(_ symptom: Symptom, differs: Bool?) {
+        isTesting = false
+        isChanged = true
+        guard differs != true, let index = doubts.firstIndex(where: { $0.signature == symptom.signature })
+        else { return }
+        vainTests += 1
+        let isExplained = differs == false && symptom.isExplainedByOne
+        doubts[index].dueAt = isExplained ? 0 : 4 * doubts[index].count
+        if isExplained { suspects.removeAll { $0.signature == symptom.signature } }
+    }
+
+    /// Removes the suspects that took a shortcut which the site has lost.
+    mutating func takeSuspects(of lost: Shortcut) -> [Suspect] {
+        let due = suspects.filter { !$0.shortcuts.isDisjoint(with: lost) }
+        suspects.removeAll { !$0.shortcuts.isDisjoint(with: lost) }
+        return due
+    }
+
+    private mutating func suspect(_ page: Suspect, of symptom: Symptom) {
+        guard !suspects.contains(where: { $0.page.request.url == page.page.request.url }),
+            doubts.first(where: { $0.signature == symptom.signature })?.dueAt != 0
+        else { return }
+        var page = page
+        page.signature = symptom.signature
+        page.shortcuts = symptom.shortcuts
+        suspects = suspects.suffix(Self.suspectsMax - 1) + [page]
+        isChanged = true
+    }
+
+    // MARK: Storage
+
+    /// Leaves out the suspects of steps that the run no longer has.
+    init(_ bytes: RawSpan, _ modules: [CompiledModule]) throws(RowError) {
+        var reader = RowReader(bytes)
+        vainTests = try reader.count()
+        cookies = try OfferedCookies(&reader)
+        for _ in 0..<(try reader.count()) {
+            doubts.append(
+                Doubt(
+                    signature: try reader.sortable64(), count: try reader.count(), dueAt: try reader.count()))
+        }
+        for _ in 0..<(try reader.count()) {
+            let (signature, shortcuts) = (try reader.sortable64(), Shortcut(rawValue: try reader.byte()))
+            let (name, step, encoded) = (try reader.text(), try reader.text(), try reader.blob())
+            let row = unsafe try FrontierRow(encoded.span.bytes)
+            guard let module = modules.firstIndex(where: { $0.name == name }),
+                let node = modules[module].nodeIndex(NodeKey(step))
+            else { continue }
+            let page = PendingRequest(
+                request: row.request, moduleIndex: module, nodeIndex: node, parent: row.parent,
+                redirectChain: row.redirectChain, laps: row.laps)
+            suspects.append(Suspect(page: page, depth: row.depth, signature: signature, shortcuts: shortcuts))
+        }
+    }
+
+    func encoded(_ modules: [CompiledModule]) -> [UInt8] {
+        var writer = RowWriter()
+        writer.number(vainTests)
+        cookies.write(to: &writer)
+        writer.number(doubts.count)
+        for doubt in doubts {
+            writer.sortable(doubt.signature)
+            writer.number(doubt.count)
+            writer.number(doubt.dueAt)
+        }
+        writer.number(suspects.count)
+        for suspect in suspects {
+            let (page, module) = (suspect.page, modules[suspect.page.moduleIndex])
+            writer.sortable(suspect.signature)
+            writer.byte(suspect.shortcuts.rawValue)
+            writer.text(module.name)
+            writer.text(module.nodes[page.nodeIndex].key.name)
+            var row = RowWriter()
+            FrontierRow(
+                node: 0, depth: suspect.depth, priority: 0, request: page.request, parent: page.parent,
+                redirectChain: page.redirectChain, laps: page.laps
+            ).write(to: &row)
+            writer.blob(row.bytes)
+        }
+        return writer.bytes
+    }
+}

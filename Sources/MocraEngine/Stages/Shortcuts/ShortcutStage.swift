@@ -1,0 +1,309 @@
+import MocraFastPath
+
+/// Treats every `Shortcut` as an experiment. If requests that took one fail or collapse into one page, one is
+/// repeated as a browser would send it. If that differs, the site loses the shortcut, and those pages are
+/// fetched again.
+final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
+    private typealias Symptom = ShortcutMachine.Symptom
+
+    /// How many pages must fail alike, or end at one page, before anything but a changed link is suspected.
+    private static let collapseMin: UInt8 = 3
+    private static let noticeSignature: UInt64 = 1
+    private static let repeatsMax: Int = 4
+
+    private let context: FeatureContext
+    private let modules: [CompiledModule]
+    private let lost: LostShortcuts
+    private let sites: SiteExperiments
+
+    init(_ context: FeatureContext) throws(EngineError) {
+        self.context = context
+        modules = context.modules
+        lost = context.sessions.lostShortcuts
+        do throws(StoreError) {
+            sites = try SiteExperiments(context.modules, context.store)
+            if let store = context.store { try lost.restore(from: store.rows) }
+        } catch {
+            throw .store(error)
+        }
+    }
+
+    func addStages(to pipeline: Pipeline) {
+        pipeline.beforeFetch.append(self)
+        pipeline.decision.append(self)
+        pipeline.verdict.append(self)
+    }
+
+    // MARK: Phases
+
+    func prepare(_ attempt: Attempt) -> StageResult {
+        guard attempt.page.request.writtenURL != nil else { return .next }
+        // Neither the step's requests nor a redirect may inherit it.
+        attempt.page.request.writtenURL = nil
+        // A merged link is still fetched, because it also stands for the links to the original.
+        guard Self.changes(to: attempt.entry.payload).contains(.sessionID),
+            lost.contains(.sessionID, at: attempt.url)
+        else { return .next }
+        attempt.host.spare()
+        attempt.next = asBrowser(attempt.entry.payload)
+        return .end(.commit)
+    }
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        if response.status == 304 { return checkValidators(of: response, attempt) }
+        let setsCookie = response.header("set-cookie") != nil
+        guard
+            setsCookie || attempt.entry.payload.request.writtenURL != nil
+                || sites.site(of: attempt.url) != nil,
+            let symptom = symptom(of: response, attempt, setsCookie: setsCookie)
+        else { return .next }
+        attempt.symptom = symptom
+        return .wait
+    }
+
+    func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
+        guard let symptom = attempt.symptom else { preconditionFailure("a page without a symptom waits") }
+        let (site, page) = (attempt.url.domainKey, Self.suspect(attempt))
+        while lost[site].isDisjoint(with: symptom.shortcuts) {
+            let action = sites.update(site) { $0.saw(symptom, on: page) }
+            if action == .accept { return accept(attempt) }
+            // The receive buffers are too few to hold during the host's delay.
+            response = Response(response.download.owned(), pending: attempt.page, replacing: response)
+            guard action == .test else {
+                // Only a closing lane cancels the sleep.
+                try? await Task.sleep(for: .milliseconds(20))
+                if await attempt.services.dismissesWaitingPages() { return .putBack() }
+                continue
+            }
+            let differs = await test(symptom, against: response, attempt)
+            if differs == true { lose(symptom.shortcuts, attempt) }
+            sites.update(site) { $0.tested(symptom, differs: differs) }
+            if differs == nil, await attempt.services.dismissesWaitingPages() { return .putBack() }
+            if differs != true { return accept(attempt) }
+            break
+        }
+        guard symptom.shortcuts == .cookies else {
+            attempt.next = asBrowser(attempt.entry.payload)
+            return .commit
+        }
+        return attempt.entry.localRetries < Self.repeatsMax ? .repeatAtOnce : nil
+    }
+
+    /// Stores what the site's pages have shown, and queues its suspects once it has lost their shortcut.
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        guard case .commit = verdict, let site = sites.site(of: attempt.url) else { return verdict }
+        let (suspects, isChanged) = sites.update(site) { [lost] machine in
+            let due = machine.suspects.isEmpty ? [] : machine.takeSuspects(of: lost[site])
+            return (due, exchange(&machine.isChanged, with: false))
+        }
+        guard isChanged || !suspects.isEmpty else { return verdict }
+        attempt.requeued += suspects.map { (asBrowser($0.page, isAgain: true), $0.depth) }
+        attempt.changes.append { [sites, lost] batch, _ in
+            sites.write(site, &batch)
+            lost.write(site, &batch)
+        }
+        return verdict
+    }
+
+    // MARK: Symptoms
+
+    /// A 304 that names another version is no evidence that the page is unchanged.
+    private func checkValidators(of response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        guard let tag = response.header("etag"), !Validators.areSet(in: attempt.page.request),
+            let sent = attempt.sent?.headers.first(where: { $0.name == "If-None-Match" }),
+            !Validators.isSameVersion(tag, sent.value), attempt.entry.localRetries < Self.repeatsMax
+        else { return .next }
+        lose(.validators, attempt)
+        return .end(.repeatAtOnce)
+    }
+
+    @inline(never)
+    private func symptom(of response: borrowing Response, _ attempt: Attempt, setsCookie: Bool) -> Symptom? {
+        let (page, url) = (attempt.entry.payload, attempt.url)
+        // Nothing may fetch a list's input or a task's page a second time once it has ended.
+        let endsOnce = attempt.rules?.reach.carriesWork == true || context.plan.isStanding
+        guard page.request.isSafe, page.isRepeatable, page.request.downloader == nil,
+            !endsOnce || !response.isSuccess || page.request.writtenURL != nil
+        else { return nil }
+        switch attempt.decision {
+        case .parse, .redirect, .status: break
+        default: return nil
+        }
+        let cookies = omittedCookies(of: response, attempt, setsCookie: setsCookie)
+        let changes = Self.changes(to: page)
+        var shortcuts = changes.intersection(.sessionID).union(cookies.areOmitted ? .cookies : [])
+        guard !shortcuts.isEmpty || !changes.isEmpty && response.status >= 400 else { return nil }
+        let look = ResponseLook(response)
+        if case .failure(let status) = look, !changes.isEmpty, status != 429, status <= 500 {
+            // A mirror may lack any single page.
+            let place = changes == .mirror ? url.requestTarget : ""
+            shortcuts = changes == .mirror ? .mirror : shortcuts.union(changes)
+            return Symptom(
+                signature: "\(status) \(place)"[...].stableHash, shortcuts: shortcuts, needed: 1,
+                isExplainedByOne: false)
+        }
+        if cookies.areOmitted, look.asksForCookies(at: url) {
+            return Symptom(signature: Self.noticeSignature, shortcuts: shortcuts, needed: 1)
+        }
+        guard !endsOnce, !shortcuts.isEmpty else { return nil }
+        // A recrawl would report a change for each page that it accepts meanwhile.
+        let wasPage = attempt.sent?.headers.contains { $0.name.hasPrefix("If-") } == true
+        let needed = wasPage ? 1 : Self.collapseMin
+        switch look {
+        case .failure(let status) where status <= 500 && ![404, 405, 410, 429].contains(status):
+            return Symptom(signature: UInt64(status), shortcuts: shortcuts, needed: needed)
+        case .redirect(let target, let isTemporary)
+        where !cookies.isChoice && (isTemporary || shortcuts.contains(.sessionID)):
+            return Symptom(signature: target[...].stableHash, shortcuts: shortcuts, needed: needed)
+        case .page: return repetition(in: response, attempt, shortcuts)
+        default: return nil
+        }
+    }
+
+    /// The symptom of the third page in a row with one text.
+    private func repetition(in response: borrowing Response, _ attempt: Attempt, _ shortcuts: Shortcut)
+        -> Symptom?
+    {
+        let (site, bytes, page) = (attempt.url.domainKey, response.bodyBytes, Self.suspect(attempt))
+        guard bytes <= ResponseLook.bodyBytesMax, !attempt.page.isStart, response.isHTML,
+            sites.update(site, { $0.succeeded(page, bytes: bytes) }),
+            // All routes of an application have one shell.
+            StubPage(response)?.hasScript != true
+        else { return nil }
+        let symptom = Symptom(signature: ResponseLook.text(of: response).all, shortcuts: shortcuts, needed: 1)
+        return sites.update(site) { $0.read(page, as: symptom) } ? symptom : nil
+    }
+
+    /// Records the cookies that a response sets.
+    ///
+    /// - Returns: Whether its request lacked any that a browser could have sent, and whether it sets one that
+    ///   not every visitor gets, as a language link does.
+    private func omittedCookies(of response: borrowing Response, _ attempt: Attempt, setsCookie: Bool)
+        -> (areOmitted: Bool, isChoice: Bool)
+    {
+        let (page, module) = (attempt.page, modules[attempt.module])
+        guard context.sessions.mayOmitCookies(module: attempt.module), page.request.mayCarryCookies,
+            attempt.sent?.headers.contains(where: \.isCookie) == false,
+            module.isList || context.isInScope(attempt.url, module: attempt.module, isSeed: true)
+        else { return (false, false) }
+        // The request has left before the site lost the shortcut.
+        if lost.contains(.cookies, at: attempt.url) {
+            let sendsSome = attempt.services.request(for: page).headers.contains(where: \.isCookie)
+            let closesLoop =
+                response.redirectTarget.map((page.redirectChain + [attempt.url]).contains) ?? false
+            return (sendsSome && !closesLoop, false)
+        }
+        var found: [OfferedCookies.Offer] = []
+        if setsCookie {
+            let isForAll = page.isStart || response.redirectTarget == nil
+            response.forEachHeader { name, value in
+                guard name.utf8.count == 10, name.lowercased() == "set-cookie" else { return }
+                found.append(OfferedCookies.Offer(url: attempt.url, field: value, isForAll: isForAll))
+            }
+        }
+        let isStored = !module.isOpenCrawl && !module.isList
+        return sites.update(attempt.url.domainKey) { [found] machine in
+            let isChoice = !found.allSatisfy(machine.cookies.isUsual)
+            for offer in found where machine.cookies.add(offer) && isStored { machine.isChanged = true }
+            return (!machine.cookies.isEmpty, isChoice)
+        }
+    }
+
+    // MARK: Tests
+
+    /// Repeats the request as a browser would send it, and returns whether the response differs. Nil without
+    /// a response.
+    private func test(_ symptom: Symptom, against response: borrowing Response, _ attempt: Attempt) async
+        -> Bool?
+    {
+        var page = asBrowser(attempt.entry.payload)
+        page.request.responseCache = .never
+        let url = page.request.url
+        guard url == attempt.url || context.isInScope(url, module: attempt.module, isSeed: false) else {
+            return false
+        }
+        var request = attempt.services.request(for: page)
+        request.bodyBytesMax = 2 * ResponseLook.bodyBytesMax
+        if symptom.shortcuts.contains(.cookies) {
+            let field = sites.update(url.domainKey) { [page] in $0.cookies.field(for: page, at: .now()) }
+            guard field != nil || url != attempt.url else { return nil }
+            if let field { request.headers.append(HeaderField("Cookie", field)) }
+        }
+        guard
+            let answer = try? await attempt.services.fetch(
+                Subrequest(request, for: page.request, of: attempt.module, .navigation))
+        else { return nil }
+        let other = Response(Download(answer), pending: page, depth: 0, fetchMs: 0, fetchedAt: .now())
+        switch (ResponseLook(response), ResponseLook(other)) {
+        case (_, .failure(let status)): return status == 429 || status > 500 ? nil : false
+        case (.page, .page):
+            return ResponseLook.text(of: response).words != ResponseLook.text(of: other).words
+        case (let first, let second): return first != second
+        }
+    }
+
+    /// Lets a response count although it has a symptom.
+    private func accept(_ attempt: Attempt) -> Verdict? {
+        if attempt.symptom?.signature == Self.noticeSignature { attempt.gaps.add(.cookieGate(attempt.url)) }
+        return nil
+    }
+
+    private func lose(_ shortcuts: Shortcut, _ attempt: Attempt) {
+        let (site, page) = (attempt.url.domainKey, attempt.page)
+        let offers = sites.update(site) { machine in
+            machine.isChanged = true
+            return machine.cookies.offers(for: page)
+        }
+        // The jar is filled first, so that no request finds it empty.
+        for offer in offers where shortcuts.contains(.cookies) {
+            guard let changes = context.sessions.take([offer.field], from: offer.url, for: page) else {
+                continue
+            }
+            attempt.services.save(changes)
+        }
+        lost.insert(shortcuts, of: site)
+    }
+
+    // MARK: Requests
+
+    /// The page with its link as it was written.
+    ///
+    /// - Parameter isAgain: Whether it has ended, so that its URL counts as seen.
+    private func asBrowser(_ queued: PendingRequest, isAgain: Bool = false) -> PendingRequest {
+        var page = queued
+        page.place = nil
+        if let written = page.request.writtenURL.take() {
+            let rules = context.urlRules.links
+            page.request.url = rules.droppingParameters(of: written) ?? written
+            page.request.normalizeURL(rules.canonicalization)
+        } else if isAgain {
+            // Its items need other ids than those of the first response.
+            page.request.dontFilter = true
+            var lineages = RequestLineages(parent: modules[page.moduleIndex].identity(of: queued))
+            page.lineage = lineages.next(page.request.identity(namespace: 0), at: 0)
+        }
+        return page
+    }
+
+    /// The shortcuts that have changed the page's link.
+    private static func changes(to page: PendingRequest) -> Shortcut {
+        guard let written = page.request.writtenURL else { return [] }
+        let url = page.request.url
+        let mirror: Shortcut = written.origin == url.origin ? [] : .mirror
+        return written.requestTarget == url.requestTarget ? mirror : mirror.union(.sessionID)
+    }
+
+    private static func suspect(_ attempt: Attempt) -> ShortcutMachine.Suspect {
+        ShortcutMachine.Suspect(page: attempt.entry.payload, depth: attempt.entry.depth)
+    }
+}
+
+extension FeatureContext {
+    /// Removes the session ids from a page's links, unless its module has cookies or their site needs them.
+    func removeSessionIDs(_ output: inout NodeOutput, of response: borrowing Response, module: Int) {
+        guard sessions.cookies?.isUsed[module] != true else { return }
+        urlRules.review.removeSessionIDs(&output, of: response) {
+            sessions.lostShortcuts.contains(.sessionID, at: $0)
+        }
+    }
+}
