@@ -18,11 +18,9 @@ internal import MocraEngine
         guard let archive = unsafe archive_read_new() else {
             throw RemoteFileError(name, "there is no memory to read it")
         }
-        var status = stat()
-        unsafe stat(path, &status)
         self.name = name
         unsafe self.archive = archive
-        bytesLeft = Self.ratioMax * status.st_size + (16 << 20)
+        bytesLeft = Self.ratioMax * Self.size(of: path) + (16 << 20)
         unsafe archive_read_support_format_zip(archive)
         guard unsafe archive_read_open_filename(archive, path, Self.pieceBytes) == ARCHIVE_OK else {
             throw damage()
@@ -69,6 +67,13 @@ internal import MocraEngine
                     name, "cannot write its files (\(error.reason)): set TMPDIR, or add --stream")
             }
         }
+    }
+
+    /// It avoids `stat`, which the compiler would then take for libarchive's in the module's other files.
+    private static func size(of path: String) -> Int {
+        // Opening the archive reports a file that cannot be read.
+        guard let file = try? FileDescriptor(path, flags: O_RDONLY) else { return 0 }
+        return withExtendedLifetime(file) { lseek(file.number, 0, SEEK_END) }
     }
 
     private func damage() -> RemoteFileError {
