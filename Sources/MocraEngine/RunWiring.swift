@@ -94,6 +94,7 @@ struct RunWiring: Sendable {
             NoindexStage(context),
             Traps(context),
             PageValueStage(context),
+            WasteWatch(context),
             UsageOutput(usage),
             SitemapOrder(context),
             SavedFileStage(context, usage),

@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// Learns from the pages of a site crawl or an open crawl which URLs are worth less than others, and reports
+/// Learns from the pages of a site crawl or an open crawl which hosts are worth less than others, and reports
 /// what a user can do about it.
 final class PageValueStage: Feature, ResponseStage {
     private let context: FeatureContext
@@ -27,19 +27,6 @@ final class PageValueStage: Feature, ResponseStage {
         }
         if let (mirror, original, verdict) = mirrors?.compare(response) {
             keep(verdict, .mirror(mirror, of: original), attempt)
-        }
-        guard context.modules[attempt.module].followsAllLinks else { return .next }
-        let (url, summary) = (attempt.url, response.scan.summary)
-        let signature = (summary.title ?? "")[...].stableHash &+ UInt64(response.bodyBytes)
-        let namesOtherURL = summary.canonical.map { !$0.hasSuffix(url.requestTarget) } ?? false
-        let isUnindexed =
-            !context.modules[attempt.module].keepsNoindex
-            && response.robots.forbidsIndexing(at: response.fetchedAt)
-        let count = attempt.services.updateWaste {
-            $0.fetched(url, signature: signature, namesOtherURL: namesOtherURL, isUnindexed: isUnindexed)
-        }
-        if count > 0, let expression = WasteMachine.expression(for: url) {
-            attempt.services.count { $0.warn(.unindexedPattern(expression, url, count: count)) }
         }
         return .next
     }
@@ -82,12 +69,5 @@ extension CrawlWarning {
         CrawlWarning(
             "mirror", subject: name,
             cause: "the host serves the same pages as \(original), so links to it were followed there")
-    }
-
-    fileprivate static func unindexedPattern(_ expression: String, _ url: WebURL, count: Int) -> CrawlWarning
-    {
-        CrawlWarning(
-            "noindex_pattern", subject: expression, count: count, example: url.href,
-            remedy: "skip them with --exclude '\(expression)'")
     }
 }
