@@ -272,7 +272,7 @@ package struct CrawlJobCompiler: JobCompiler {
         if let error = configuration.validate().first { throw JobRefusal("\(error)") }
         try resolved.plan.checkIdentityAndPurposes(configuration)
         resolved.warnAboutIdleOptions(outputs)
-        configuration.frontier.warnAboutUnmatchableIncludes()
+        configuration.frontier.warnAboutUnmatchablePatterns()
     }
 
     /// Unlike a command's argument, the text is never taken for the name of a file.

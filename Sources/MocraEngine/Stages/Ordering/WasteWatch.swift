@@ -33,7 +33,9 @@ final class WasteWatch: Feature {
             let url: WebURL = attempt.url
             let isUnindexed: Bool = attempt.output.skips[.noindex] != nil
             let count: Int = attempt.services.updateWaste {
-                $0.fetched(url, signature: note.signature, namesOtherURL: note.namesOtherURL, isUnindexed: isUnindexed)
+                $0.fetched(
+                    url, signature: note.signature, namesOtherURL: note.namesOtherURL,
+                    isUnindexed: isUnindexed)
             }
             guard count > 0, let expression = WasteMachine.expression(for: url) else { return verdict }
             let warning = CrawlWarning(
