@@ -135,9 +135,7 @@ package struct RunVerdict {
         let byPatterns: Int = (rules.all(.exclude) + [rules[.include, ""]]).reduce(0) { $0 + $1.refused }
         let count: Int = min(actions.refused, (summary.skips[.filter] ?? 0) - byPatterns)
         guard count >= 3, count > summary.ledger.done else { return nil }
-        return CrawlWarning(
-            "action_links", severity: .limit, count: count, example: actions.example,
-            cause: "most links were skipped, because they seem to act on the site with your credentials")
+        return CrawlWarning("mostly_action_links", count: count, example: actions.example)
     }
 
     private var mergedLinks: CrawlWarning? {

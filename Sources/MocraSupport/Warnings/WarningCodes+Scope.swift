@@ -5,8 +5,12 @@ extension WarningCode {
             "action_links", .note,
             cause: "links were skipped, because they seem to act on the site with your credentials",
             remedy: "if they only read, allow them with --follow-actions REGEX",
-            exit: "3 with `--strict`, if they are most of the links", see: "guides/sessions.md#links-that-act"
-        ),
+            see: "guides/sessions.md#links-that-act"),
+        WarningCode(
+            "mostly_action_links", .possibleLoss, hidesPages: true,
+            cause: "most links were skipped, because they seem to act on the site with your credentials",
+            remedy: "if they only read, allow them with --follow-actions REGEX",
+            see: "guides/sessions.md#links-that-act"),
         WarningCode(
             "header_withheld", .note, isRoutine: true,
             cause: "this header may have a secret, so other sites did not get it",

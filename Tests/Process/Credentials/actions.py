@@ -1,7 +1,6 @@
 """A crawl with credentials follows no link that acts, and every link that reads."""
 
 import html
-import json
 
 import pytest
 from Commands.support import FAST, Reply, Site, run, sites, write
@@ -127,7 +126,7 @@ def test_a_token_on_most_links_is_no_evidence(lab):
 def test_skipping_most_links_is_a_possible_loss(lab):
     site = site_of(lab, {f"/view?id={number}&csrf={number}1b2c3d4e5": ("Course", "") for number in range(5)})
     _, summary = sites.crawl(lab, site, *MEMBER, "--strict", code=3)
-    assert "most links were skipped" in json.dumps(summary["warnings"])
+    assert sites.warnings(summary)["mostly_action_links"] == 5
 
 
 def test_a_module_that_logs_in_with_a_request_is_a_member(lab):

@@ -23,7 +23,7 @@ class Web:
         return f"http://{host}:{self.server.port}/{path}"
 
     def links(self, *places):
-        return sites.links(*map(self.url, places))
+        return Reply("<h1>Links</h1>" + sites.links(*map(self.url, places)).body)
 
     def respond(self, request):
         if request.path == "/robots.txt":

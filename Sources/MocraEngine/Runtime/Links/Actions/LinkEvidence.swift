@@ -16,6 +16,7 @@ struct LinkEvidence {
         /// Whether any is an ordinary link. `data-method` often deletes what such a link shows.
         var isPlain: Bool = false
         var isButton: Bool = false
+        var isNumbered: Bool = false
     }
 
     private static let anchors: HTMLSelector = HTMLSelector(literal: "a[href], area[href]")
@@ -84,9 +85,8 @@ struct LinkEvidence {
         // `/tag/delete` may link to its second page.
         if let verb = target.verbBeforeIdentifier, !LinkTarget(page).segments.contains(verb) {
             let isIcon: Bool = label?.texts.allSatisfy(\.isEmpty) == true && url.query != nil
-            if ActionWords.certainVerbs.contains(verb) || isIcon || label?.texts.contains([verb]) == true {
-                return true
-            }
+            let isCommand: Bool = label?.texts.contains([verb]) == true && label?.isNumbered == false
+            if ActionWords.certainVerbs.contains(verb) || isIcon || isCommand { return true }
         }
         // After a name, a verb acts on a button, or in each row of a table.
         guard let row = Self.row(of: target), !target.isAboutItsName(isLabelled: false) else { return false }
@@ -124,6 +124,8 @@ struct LinkEvidence {
         let text: String = anchor.meteredText
         let name: String =
             text.contains(where: \.isLetter) ? text : anchor["aria-label"] ?? anchor["title"] ?? ""
+        // "Block 12" is a name, and no command.
+        if name.contains(where: \.isNumber) { label.isNumbered = true }
         if label.texts.count < 4 {
             label.texts.append(ActionWords.words(of: name.prefix { !"([".contains($0) }))
         }
