@@ -207,8 +207,12 @@ let package = Package(
         .target(name: "MocraXPath", dependencies: ["CMocraHTML"], swiftSettings: hotSwiftSettings),
         // The JSON reader, which also gives ranges.
         .target(name: "CMocraJSON", cSettings: hotCSettings),
-        // A page's main content and metadata, written as text, Markdown or HTML.
+        // The selection of a page's main content.
         .target(name: "CMocraContent", dependencies: ["CMocraHTML", "CMocraJSON"], cSettings: hotCSettings),
+        // That content as text, Markdown or HTML, a page's metadata, and the text of PDFs.
+        .target(
+            name: "MocraContent", dependencies: ["CMocraContent", "CMocraHTML", "CMocraJSON"],
+            swiftSettings: hotSwiftSettings),
         // Linux calls that Swift's Glibc module lacks: unnamed files, extended attributes, process limits.
         .target(name: "CMocraOS", cSettings: cSettings),
 
@@ -235,7 +239,7 @@ let package = Package(
         .target(
             name: "MocraExtraction",
             dependencies: [
-                "MocraSupport", "CMocraHTML", "CMocraJSON", "CMocraContent", "CMocraOS", "CMocraXML",
+                "MocraSupport", "CMocraHTML", "CMocraJSON", "CMocraContent", "MocraContent", "CMocraOS", "CMocraXML",
                 "CPCRE2", "MocraXPath",
                 .product(name: "RawStructuredFieldValues", package: "swift-http-structured-headers"),
             ],
@@ -383,7 +387,7 @@ let package = Package(
             name: "CMocraJSONTests", dependencies: ["CMocraJSON", "TestSupport"], swiftSettings: swiftSettings
         ),
         .testTarget(
-            name: "CMocraContentTests", dependencies: ["CMocraContent", "CMocraHTML", "TestSupport"],
+            name: "CMocraContentTests", dependencies: ["MocraContent", "CMocraContent", "CMocraHTML", "TestSupport"],
             swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraMessagingTests",

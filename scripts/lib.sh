@@ -266,9 +266,11 @@ import_options() {
         "$root"/.build/checkouts/*/Sources/*/include/module.modulemap; do
         printf '%s\n' -I "${map%/*}"
     done
-    # CMocraContent includes the headers of CMocraHTML.
-    printf '%s\n' -I "$root/Sources/CMocraHTML/include"
-    printf '%s\n' -Xcc "-fmodule-map-file=$bin/CMocraHTML.build/module.modulemap"
+    # CMocraContent includes the headers of these two.
+    for map in CMocraHTML CMocraJSON; do
+        printf '%s\n' -I "$root/Sources/$map/include"
+        printf '%s\n' -Xcc "-fmodule-map-file=$bin/$map.build/module.modulemap"
+    done
 }
 
 # Prints the linker options for RocksDB's static library, if the system is known to have a usable one. The

@@ -53,12 +53,13 @@ enum ArrowChecks {
         ImportRule(
             module: "CMocraHTML", within: ["Sources", "Tests"],
             only: [
-                "Sources/MocraExtraction", "Tests/CMocraHTMLTests", "Tests/CMocraContentTests",
+                "Sources/MocraContent", "Tests/Fuzz", "Sources/MocraExtraction", "Tests/CMocraHTMLTests",
+                "Tests/CMocraContentTests",
                 "Tests/MocraExtractionTests",
             ]),
         ImportRule(
-            module: "CMocraContent", within: ["Sources", "Tests"],
-            only: ["Sources/MocraExtraction/Content", "Tests/CMocraContentTests"]),
+            module: "CMocraContent", within: ["Sources", "Tests"], only: ["Sources/MocraContent"]),
+        ImportRule(module: "MocraContent", within: ["Sources"], only: ["Sources/MocraExtraction"]),
         ImportRule(
             module: "CMocraOS", within: ["Sources", "Tests"],
             only: [
@@ -66,7 +67,7 @@ enum ArrowChecks {
             ]),
         ImportRule(
             module: "CMocraJSON", within: ["Sources", "Tests"],
-            only: ["Sources/MocraExtraction", "Tests/CMocraJSONTests"]),
+            only: ["Sources/MocraContent", "Sources/MocraExtraction", "Tests/CMocraJSONTests"]),
         ImportRule(
             module: "CPCRE2", within: ["Sources", "Tests"], only: ["Sources/MocraExtraction"]),
         ImportRule(

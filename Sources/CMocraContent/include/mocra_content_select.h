@@ -16,4 +16,7 @@ enum { MOCRA_CONTENT_KEEP_HIDDEN = 2 };
 // deserves no warning, or -ENOMEM.
 int mocra_content_select(const mocra_html_tree *tree, bool is_precise, uint8_t *keep);
 
+// Whether the element's children are not text for a reader, as with scripts, drawings and media fallbacks.
+bool mocra_select_is_opaque(const mocra_html_tree *tree, uint32_t node);
+
 #endif

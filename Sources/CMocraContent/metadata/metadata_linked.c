@@ -1,7 +1,7 @@
 // Reads schema.org metadata from JSON-LD.
 #include <errno.h>
 
-#include "../support/linked_data.h"
+#include "mocra_linked_data.h"
 #include "metadata_facts.h"
 
 // Following a reference searches the whole script, so the limits keep the cost linear.
@@ -151,7 +151,7 @@ static void read_entities(reader *reader, uint32_t node, unsigned depth) {
 
 int mocra_metadata_read_linked(byte_span script, metadata_facts *facts) {
     linked_data data;
-    int result = mocra_linked_data_init(&data, script);
+    int result = mocra_linked_data_init(&data, script.data, script.length);
     if (result != 0) return result == -ENOMEM ? result : 0;
     read_entities(&(reader){.json = data.json, .facts = facts}, 0, 0);
     mocra_linked_data_free(&data);

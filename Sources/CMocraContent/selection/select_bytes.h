@@ -1,4 +1,4 @@
-// ASCII case-insensitive comparisons on a page's bytes, shared by selection and metadata.
+// ASCII case-insensitive comparisons on a page's bytes.
 #ifndef MOCRA_SELECT_BYTES_H
 #define MOCRA_SELECT_BYTES_H
 

@@ -1,7 +1,7 @@
 // See select_element.h.
 #include "select_element.h"
 
-#include "../support/inline_style.h"
+#include "mocra_inline_style.h"
 #include "select_schema.h"
 
 static const uint64_t tag_hints[MOCRA_HTML_ELEMENTS_END] = {

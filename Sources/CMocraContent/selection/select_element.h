@@ -2,7 +2,8 @@
 #ifndef MOCRA_SELECT_ELEMENT_H
 #define MOCRA_SELECT_ELEMENT_H
 
-#include "../support/tag_cache.h"
+#include "mocra_content_select.h"
+#include "mocra_tag_cache.h"
 #include "select_bytes.h"
 #include "select_outline.h"
 
@@ -28,9 +29,6 @@ typedef struct select_classifier {
         uint8_t microdata;
     } tag_results[TAG_CACHE_SLOTS + 1];
 } select_classifier;
-
-// Whether the element's children are not text for a reader, as with scripts, drawings and media fallbacks.
-bool mocra_select_is_opaque(const mocra_html_tree *tree, uint32_t node);
 
 // Fills in the hints, signature, display and link kind of `box`, whose `node` is set.
 void mocra_select_classify(select_classifier *classifier, const mocra_html_tree *tree, select_box *box);

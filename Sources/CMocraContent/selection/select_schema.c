@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "../support/linked_data.h"
+#include "mocra_linked_data.h"
 #include "select_text.h"
 
 enum { NESTING_MAX = 16, SCRIPTS_MAX = 64 };
@@ -93,7 +93,7 @@ static void read_entities(const mocra_json_tree *json, uint32_t node, unsigned d
 
 static int read_script(byte_span script, select_passages *passages) {
     linked_data data;
-    int result = mocra_linked_data_init(&data, script);
+    int result = mocra_linked_data_init(&data, script.data, script.length);
     if (result != 0) return result == -ENOMEM ? result : 0;
     uint8_t *grown = realloc(passages->letters, passages->length + script.length);
     if (grown != NULL) {

@@ -1,5 +1,5 @@
 // Reads what an element's class, style and role say about it, in one pass over its attributes.
-#include "../support/inline_style.h"
+#include "mocra_inline_style.h"
 #include "write_page.h"
 
 static uint32_t hints_of_word(write_span word) {

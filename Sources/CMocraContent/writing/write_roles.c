@@ -1,5 +1,5 @@
 // The first pass: decides what each node is to a reader, and notes what it contains.
-#include "../support/tag_cache.h"
+#include "mocra_tag_cache.h"
 #include "mocra_content_select.h"
 #include "write_joints.h"
 

@@ -2,7 +2,6 @@
 #ifndef MOCRA_LINKED_DATA_H
 #define MOCRA_LINKED_DATA_H
 
-#include "../selection/select_bytes.h"
 #include "mocra_json.h"
 
 typedef struct linked_data {
@@ -12,7 +11,7 @@ typedef struct linked_data {
 } linked_data;
 
 // Returns 0, or -EINVAL or -ENOMEM with nothing to free.
-int mocra_linked_data_init(linked_data *data, byte_span script);
+int mocra_linked_data_init(linked_data *data, const uint8_t *script, size_t length);
 
 void mocra_linked_data_free(linked_data *data);
 

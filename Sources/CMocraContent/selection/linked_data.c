@@ -1,10 +1,13 @@
-// See linked_data.h.
-#include "linked_data.h"
+// See mocra_linked_data.h.
+#include "mocra_linked_data.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-int mocra_linked_data_init(linked_data *data, byte_span script) {
+#include "select_bytes.h"
+
+int mocra_linked_data_init(linked_data *data, const uint8_t *source, size_t length) {
+    byte_span script = {source, length};
     // Scripts come wrapped in comments or CDATA sections, or end in a semicolon.
     while (script.length > 0 && script.data[0] != '{' && script.data[0] != '[')
         script = span_from(script, span_starts(script, "<![cdata[") ? 9 : 1);

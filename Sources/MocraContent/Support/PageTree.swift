@@ -1,0 +1,297 @@
+internal import CMocraContent
+package import CMocraHTML
+
+/// The index of a node. 0 is the document, which is never a child or a sibling: in those links it means none.
+package typealias Node = UInt32
+
+/// A parsed page, to select from, to write and to read metadata from. Every access to it checks its bounds.
+@safe package struct PageTree: ~Escapable {
+    private let nodes: Span<mocra_html_node>
+    private let data: UnsafePointer<UInt8>?
+    let base: UnsafePointer<mocra_html_tree>
+    /// Holds decoded texts. A writer decodes each only a few times, so this is linear in the page.
+    private let arena: UnsafeMutablePointer<Arena>
+
+    /// The tree and its source must not change during the call.
+    package static func with<Result>(_ tree: UnsafePointer<mocra_html_tree>, _ body: (PageTree) -> Result)
+        -> Result
+    {
+        var arena = Arena()
+        return unsafe withUnsafeMutablePointer(to: &arena) { unsafe body(PageTree(tree, arena: $0)) }
+    }
+
+    @_lifetime(borrow tree)
+    private init(_ tree: UnsafePointer<mocra_html_tree>, arena: UnsafeMutablePointer<Arena>) {
+        let all = unsafe UnsafeBufferPointer(start: tree.pointee.nodes, count: Int(tree.pointee.count))
+        nodes = unsafe _overrideLifetime(Span(_unsafeElements: all), copying: ())
+        unsafe data = tree.pointee.data
+        unsafe base = tree
+        unsafe self.arena = arena
+    }
+
+    package var count: Int { nodes.count }
+    /// Whether the parser reached a limit.
+    var isCut: Bool { unsafe base.pointee.is_cut }
+
+    @inline(__always)
+    subscript(node: Node) -> NodeLinks { NodeLinks(nodes[Int(node)]) }
+
+    /// The next node in document order within `root`; 0 at the end.
+    @inline(__always)
+    func next(after node: Node, within root: Node = 0) -> Node {
+        self[node].firstChild != 0 ? self[node].firstChild : next(skipping: node, within: root)
+    }
+
+    /// The first node after this one's subtree within `root`; 0 at the end.
+    @inline(__always)
+    func next(skipping node: Node, within root: Node = 0) -> Node {
+        var node = node
+        while node != root, self[node].next == 0 { node = self[node].parent }
+        return node == root ? 0 : self[node].next
+    }
+
+    @_lifetime(copy self)
+    func children(of node: Node) -> Siblings { Siblings(nodes: nodes, pending: self[node].firstChild) }
+
+    /// A text as written, or an element's name.
+    @inline(__always) @_lifetime(copy self)
+    func source(_ node: Node) -> Bytes { source(nodes[Int(node)].content) }
+
+    /// All attributes of an element as written.
+    @_lifetime(copy self)
+    func markup(_ node: Node) -> Bytes { source(nodes[Int(node)].attributes) }
+
+    /// Whether a node is a text of white space alone.
+    func isBlank(_ node: Node) -> Bool { self[node].isText && source(node).isAllSpace }
+
+    /// A text with its character references decoded.
+    @_lifetime(copy self)
+    func text(_ node: Node) -> Bytes { decoded(source(node), as: self[node].form) }
+
+    /// The same for an element's first child. Empty if that is no text.
+    @_lifetime(copy self)
+    func firstText(in node: Node) -> Bytes {
+        let child = self[node].firstChild
+        return self[child].isText ? text(child) : Bytes()
+    }
+
+    @_lifetime(copy self, copy text)
+    func decoded(_ text: Bytes, as form: mocra_html_form = MOCRA_HTML_FORM_ATTRIBUTE) -> Bytes {
+        guard !text.isPlain(as: form) else { return text }
+        let decoded = unsafe arena.pointee.allocate(capacity: text.decodedBytesMax) {
+            unsafe text.decode(as: form, to: $0.assumingMemoryBound(to: UInt8.self))
+        }
+        return unsafe Bytes(unsafe: UnsafeBufferPointer(decoded.assumingMemoryBound(to: UInt8.self)))
+    }
+
+    @_lifetime(copy self)
+    func table<Element>(repeating element: Element, count: Int) -> Table<Element> {
+        let arena = unsafe arena
+        return unsafe _overrideLifetime(Table(repeating: element, count: count, in: arena), copying: self)
+    }
+
+    /// The parser's ranges lie within the source.
+    @inline(__always) @_lifetime(copy self)
+    fileprivate func source(_ range: mocra_html_range) -> Bytes {
+        guard range.end > range.start else { return Bytes() }
+        let start = unsafe data.unsafelyUnwrapped + Int(range.start)
+        return unsafe Bytes(unsafe: UnsafeBufferPointer(start: start, count: Int(range.end &- range.start)))
+    }
+}
+
+extension Span<UInt8> {
+    var decodedBytesMax: Int { count * Int(MOCRA_HTML_TEXT_GROWTH_MAX) }
+
+    /// Whether the text can be used without decoding.
+    func isPlain(as form: mocra_html_form) -> Bool {
+        unsafe isEmpty
+            || withUnsafeBufferPointer { unsafe mocra_html_text_is_plain($0.baseAddress, $0.count, form) }
+    }
+
+    /// Writes up to `decodedBytesMax` bytes, and returns their number.
+    func decode(as form: mocra_html_form, to out: UnsafeMutablePointer<UInt8>) -> Int {
+        unsafe withUnsafeBufferPointer { unsafe mocra_html_text_decode($0.baseAddress, $0.count, form, out) }
+    }
+}
+
+// MARK: Attributes
+
+extension PageTree {
+    /// An attribute's value as written. Empty if it is missing.
+    @_lifetime(copy self)
+    func attribute(_ name: StaticString, of node: Node) -> Bytes { source(find(name, in: node) ?? .init()) }
+
+    @_lifetime(copy self)
+    func decodedAttribute(_ name: StaticString, of node: Node) -> Bytes { decoded(attribute(name, of: node)) }
+
+    func hasAttribute(_ name: StaticString, of node: Node) -> Bool { find(name, in: node) != nil }
+
+    /// The value of an attribute that is a number from 0 to 999,999,999.
+    func number(_ name: StaticString, of node: Node) -> Int? {
+        attribute(name, of: node).trimmed().leadingNumber
+    }
+
+    @_lifetime(copy self)
+    func attributes(of node: Node) -> Attributes { Attributes(tree: self, rest: nodes[Int(node)].attributes) }
+
+    private func find(_ name: StaticString, in node: Node) -> mocra_html_range? {
+        guard self[node].hasAttributes else { return nil }
+        var value = mocra_html_range()
+        let letters = unsafe UnsafeRawPointer(name.utf8Start).assumingMemoryBound(to: CChar.self)
+        return unsafe mocra_html_tree_attribute(base, node, letters, name.utf8CodeUnitCount, &value)
+            ? value : nil
+    }
+
+    /// Reads an element's attributes as written, with their duplicates.
+    struct Attributes: ~Escapable {
+        private let tree: PageTree
+        private var rest: mocra_html_range
+        private var current = mocra_html_attribute()
+
+        @_lifetime(copy tree)
+        fileprivate init(tree: PageTree, rest: mocra_html_range) {
+            self.tree = tree
+            self.rest = rest
+        }
+
+        var name: Bytes { @_lifetime(copy self) get { tree.source(current.name) } }
+        var value: Bytes { @_lifetime(copy self) get { tree.source(current.value) } }
+
+        @inline(__always)
+        mutating func advance() -> Bool {
+            guard rest.start < rest.end else { return false }
+            var at = rest.start
+            var found = mocra_html_attribute()
+            guard unsafe mocra_html_attribute_next(tree.data, &at, rest.end, &found) else { return false }
+            rest.start = at
+            current = found
+            return true
+        }
+    }
+}
+
+// MARK: What the selection of main content also knows
+
+extension PageTree {
+    /// Whether the element's children are not text for a reader, as with scripts and drawings.
+    func isOpaque(_ node: Node) -> Bool { unsafe mocra_select_is_opaque(base, node) }
+
+    /// The `STYLED_` flags of a `style` attribute.
+    static func flags(ofStyle style: Bytes) -> Int {
+        Int(
+            unsafe style.withUnsafeBufferPointer { unsafe mocra_content_read_style($0.baseAddress, $0.count) }
+        )
+    }
+
+    /// Pages repeat their start tags, so a pass can reuse what it has read from an earlier one.
+    struct TagCache<Value: BitwiseCopyable>: ~Escapable {
+        private let tags: Table<mocra_html_range>
+        let values: Table<Value>
+
+        @_lifetime(copy tree)
+        init(for tree: PageTree, repeating value: Value) {
+            tags = tree.table(repeating: mocra_html_range(), count: Int(TAG_CACHE_SLOTS))
+            values = tree.table(repeating: value, count: Int(TAG_CACHE_SLOTS) + 1)
+        }
+
+        /// An element's index in `values`. Unless an identical tag has filled that, the caller must.
+        @inline(__always)
+        func slot(of node: Node, in tree: PageTree) -> (index: Int, isFilled: Bool) {
+            precondition(node < tree.count)
+            var slot: UInt32 = 0
+            let isFilled = unsafe tags.withAddress {
+                unsafe tag_cache_find(
+                    UnsafeMutableRawPointer($0).assumingMemoryBound(to: tag_cache.self), tree.base, node,
+                    &slot)
+            }
+            return (Int(slot), isFilled)
+        }
+    }
+}
+
+/// A node's place in its tree.
+struct NodeLinks {
+    private let node: mocra_html_node
+
+    fileprivate init(_ node: mocra_html_node) { self.node = node }
+
+    var parent: Node { node.parent }
+    var firstChild: Node { node.first_child }
+    var lastChild: Node { node.last_child }
+    var previous: Node { node.previous }
+    var next: Node { node.next }
+    var hasOneChild: Bool { firstChild != 0 && firstChild == lastChild }
+    var tag: Tag { Tag(mocra_html_element(UInt32(node.element))) }
+    var isText: Bool { node.is_text }
+    var isHTMLElement: Bool { !isText && node.space == MOCRA_HTML_SPACE_HTML.rawValue }
+    var hasAttributes: Bool { node.attributes.start < node.attributes.end }
+    /// How a text is decoded.
+    var form: mocra_html_form { mocra_html_form(UInt32(node.form)) }
+
+    /// Where the text or the start tag is in the source; nil for an implied element.
+    var extent: (start: UInt32, end: UInt32)? {
+        node.content.start == node.content.end
+            ? nil : (node.content.start, max(node.content.end, node.attributes.end))
+    }
+}
+
+/// The children of a node, in order.
+struct Siblings: ~Escapable {
+    private let nodes: Span<mocra_html_node>
+    private var pending: Node
+
+    @_lifetime(copy nodes)
+    fileprivate init(nodes: Span<mocra_html_node>, pending: Node) {
+        self.nodes = nodes
+        self.pending = pending
+    }
+
+    @inline(__always)
+    mutating func next() -> Node? {
+        guard pending != 0 else { return nil }
+        defer { pending = nodes[Int(pending)].next }
+        return pending
+    }
+
+    @inline(__always)
+    func first(where isWanted: (Node) -> Bool) -> Node? {
+        var rest = self
+        while let node = rest.next() {
+            if isWanted(node) { return node }
+        }
+        return nil
+    }
+
+    @inline(__always)
+    func contains(where isWanted: (Node) -> Bool) -> Bool { first(where: isWanted) != nil }
+}
+
+/// Visits a subtree in document order, without recursion.
+protocol Visitor: ~Copyable, ~Escapable {
+    /// Ends the walk early.
+    var isStopped: Bool { get }
+    /// Returns whether to visit the node's children, and then to call `leave`.
+    mutating func enter(_ node: Node) -> Bool
+    mutating func leave(_ node: Node)
+}
+
+extension Visitor where Self: ~Copyable & ~Escapable {
+    mutating func walk(_ root: Node, in tree: PageTree) {
+        var node = root
+        while !isStopped {
+            while enter(node) {
+                guard tree[node].firstChild != 0 else {
+                    leave(node)
+                    break
+                }
+                node = tree[node].firstChild
+            }
+            while node != root, tree[node].next == 0 {
+                node = tree[node].parent
+                leave(node)
+            }
+            if node == root { return }
+            node = tree[node].next
+        }
+    }
+}

@@ -1,0 +1,185 @@
+internal import Glibc
+
+/// Growable bytes without the uniqueness checks of `Array`. Running out of memory ends the process.
+@safe package struct TextBuffer: ~Copyable {
+    /// Owns no memory while the capacity is 0.
+    private var base = unsafe UnsafeMutableRawPointer(bitPattern: 16)!
+    private var capacity = 0
+    private(set) var count = 0
+
+    init() {}
+
+    deinit { if capacity > 0 { unsafe free(base) } }
+
+    var span: Bytes {
+        @_lifetime(borrow self) borrowing get {
+            let bytes = unsafe UnsafeBufferPointer(
+                start: base.assumingMemoryBound(to: UInt8.self), count: count)
+            return unsafe _overrideLifetime(Bytes(_unsafeElements: bytes), borrowing: self)
+        }
+    }
+
+    mutating func reserve(_ more: Int) {
+        if capacity &- count < more { grow(by: more) }
+    }
+
+    mutating func append(_ byte: UInt8) {
+        if count == capacity { grow(by: 1) }
+        unsafe base.storeBytes(of: byte, toByteOffset: count, as: UInt8.self)
+        count &+= 1
+    }
+
+    @inline(__always)
+    package mutating func append(_ text: Span<UInt8>) {
+        guard !text.isEmpty else { return }
+        reserve(text.count)
+        let end = unsafe base + count
+        unsafe text.withUnsafeBytes {
+            unsafe end.copyMemory(from: $0.baseAddress.unsafelyUnwrapped, byteCount: $0.count)
+        }
+        count &+= text.count
+    }
+
+    /// `fill` may write `capacity` bytes, and returns how many it has written.
+    mutating func append(capacity: Int, fill: (UnsafeMutablePointer<UInt8>) -> Int) {
+        reserve(capacity)
+        count += unsafe min(capacity, fill((base + count).assumingMemoryBound(to: UInt8.self)))
+    }
+
+    /// Appends a copy of bytes that the buffer already has.
+    mutating func append(repeating range: Range<Int>) {
+        let range = range.clamped(to: 0..<count)
+        reserve(range.count)
+        unsafe (base + count).copyMemory(from: base + range.lowerBound, byteCount: range.count)
+        count += range.count
+    }
+
+    mutating func insert(_ word: StaticString, at index: Int) {
+        precondition(index >= 0 && index <= count)
+        let moved = count - index
+        append(word)
+        unsafe (base + index + word.utf8CodeUnitCount).copyMemory(from: base + index, byteCount: moved)
+        unsafe (base + index).copyMemory(from: word.utf8Start, byteCount: word.utf8CodeUnitCount)
+    }
+
+    mutating func truncate(to length: Int) { count = max(0, min(count, length)) }
+
+    @inline(never)
+    private mutating func grow(by more: Int) {
+        let size = max(capacity * 2, count + more) + 256
+        guard let larger = unsafe realloc(capacity > 0 ? base : nil, size) else {
+            preconditionFailure("no memory for the content of a page")
+        }
+        unsafe base = larger
+        capacity = size
+    }
+}
+
+extension TextBuffer {
+    var isEmpty: Bool { count == 0 }
+    /// 0 if the buffer is empty.
+    var last: UInt8 { span.last }
+
+    mutating func removeAll() { truncate(to: 0) }
+
+    @inline(__always)
+    mutating func removeLast(while belongs: (UInt8) -> Bool) {
+        let length = span.dropLast(while: belongs).count
+        truncate(to: length)
+    }
+
+    @inline(__always)
+    mutating func append(_ word: StaticString) { append(Bytes(word)) }
+
+    mutating func append(contentsOf other: borrowing TextBuffer) { append(other.span) }
+
+    mutating func append(_ scalar: Unicode.Scalar, count: Int) {
+        for _ in 0..<count { append(UInt8(ascii: scalar)) }
+    }
+
+    mutating func append(decimal number: Int) {
+        for byte in String(number).utf8 { append(byte) }
+    }
+
+    /// Appends text with each run of white space as one space, and without control characters. No space is
+    /// written at either end: `gap` carries it to the next call, and an empty buffer drops it.
+    mutating func append(collapsing text: Bytes, gap: inout Bool) {
+        var at = 0
+        while at < text.count {
+            let blank = text.blank(at: at)
+            if blank.length > 0 {
+                gap = gap || blank.isSpace
+                at += blank.length
+                continue
+            }
+            if gap, count > 0 { append(0x20) }
+            gap = false
+            let start = at
+            repeat {
+                while text.count - at > 16, case let length = text.collapsedLength(at: at), length > 0 {
+                    at += length
+                }
+                // Neither printable ASCII nor a continuation byte starts a blank.
+                repeat { at += 1 } while at < text.count && text[at] &- 0x21 < 0x9f && text[at] != 0x7f
+                if text.count - at > 1, text[at] == " ", text[at + 1] &- 0x21 < 0x5e { at += 1 }
+            } while at < text.count && text.blank(at: at).length == 0
+            append(text.extracting(start..<at))
+        }
+    }
+
+    mutating func append(collapsing text: Bytes) {
+        var gap = false
+        append(collapsing: text, gap: &gap)
+    }
+
+    /// Appends the text of HTML, or the value of an attribute.
+    mutating func append(escaping text: Bytes, isAttribute: Bool = false) {
+        var start = 0
+        for at in text.indices where text[at] <= 0x3e {
+            let escape: StaticString
+            switch text[at] {
+            case "&": escape = "&amp;"
+            case "<": escape = "&lt;"
+            case ">": escape = "&gt;"
+            case "\"" where isAttribute: escape = "&quot;"
+            case ..<0x20 where isAttribute: escape = " "
+            default: continue
+            }
+            append(text.extracting(start..<at))
+            append(escape)
+            start = at + 1
+        }
+        append(text.dropFirst(start))
+    }
+
+    /// Replaces each byte that is not valid UTF-8 with U+FFFD.
+    mutating func repair() {
+        guard span.validLength < count else { return }
+        var repaired = TextBuffer()
+        var rest = span
+        while case let valid = rest.validLength, valid < rest.count {
+            repaired.append(rest.prefix(valid))
+            repaired.append("\u{fffd}")
+            rest = rest.dropFirst(valid + 1)
+        }
+        repaired.append(rest)
+        self = repaired
+    }
+}
+
+extension Span<UInt8> {
+    /// If 17 bytes are printable ASCII with single spaces, how many can be copied unchanged. Otherwise 0.
+    @inline(__always)
+    fileprivate func collapsedLength(at start: Int) -> Int {
+        let window = extracting(start..<start + 17)
+        // LLVM turns this loop into vector code. The same test with `SIMD16` masks runs lane by lane.
+        var others: UInt8 = 0
+        for lane in 0..<16 {
+            let own = window[lane]
+            let next = window[lane + 1]
+            others |=
+                (own &- 0x20 > 0x5e ? 1 : 0) | (next &- 0x20 > 0x5e ? 1 : 0) | (own | next == 0x20 ? 1 : 0)
+        }
+        return others != 0 ? 0 : window[16] == " " ? 15 : 16
+    }
+}

@@ -1,0 +1,271 @@
+internal import CMocraContent
+
+/// The first pass: decides what each node is to a reader, and notes what it contains.
+struct RolePass: Visitor, ~Escapable {
+    private let page: Page
+    private let keep: Span<UInt8>
+    private let tags: PageTree.TagCache<Facts>
+    private var urls: URLSource
+    private var joint = Joint()
+    private var sourceStart = UInt32.max
+    private var sourceEnd: UInt32 = 0
+    /// The numbers of open code blocks, code spans, table cells, list items, and links or buttons.
+    private var depths = (pre: 0, code: 0, cell: 0, item: 0, control: 0)
+
+    private var tree: PageTree { @_lifetime(copy self) get { page.tree } }
+    var isStopped: Bool { false }
+
+    /// Fills in the page's facts, and returns the number of source bytes that its root spans.
+    static func run(on page: Page, keep: Span<UInt8>, urls: inout URLSource) -> Int {
+        var pass = RolePass(page, keep: keep, urls: urls)
+        pass.walk(page.root, in: page.tree)
+        urls = pass.urls
+        return max(0, Int(pass.sourceEnd) - Int(pass.sourceStart))
+    }
+
+    @_lifetime(copy page, copy keep)
+    private init(_ page: Page, keep: Span<UInt8>, urls: URLSource) {
+        self.page = page
+        self.keep = keep
+        self.urls = urls
+        tags = PageTree.TagCache(for: page.tree, repeating: Facts())
+    }
+
+    mutating func enter(_ node: Node) -> Bool {
+        let isKept = isKept(node)
+        var facts = isKept ? facts(of: node) : facts(ofUnselected: node)
+        inheritStyle(&facts, at: node)
+        if depths.pre == 0, depths.code == 0 {
+            if facts.role == .inline, isBoxed(node) { facts.role = .spaced }
+            joint.enter(node, &facts, in: page)
+        }
+        page[node] = facts
+        noteSource(of: node)
+        switch facts.role {
+        case .math, .icon:
+            var part = tree.next(after: node, within: node)
+            while part != 0 {
+                noteSource(of: part)
+                part = tree.next(after: part, within: node)
+            }
+        case .skip, .text, .player: break
+        default:
+            guard isKept else { break }
+            countDepths(of: node, step: 1)
+            return true
+        }
+        addToParent(node)
+        return false
+    }
+
+    mutating func leave(_ node: Node) {
+        countDepths(of: node, step: -1)
+        let role = finalRole(of: node)
+        page[node].role = role
+        joint.leave(node, in: page)
+        addToParent(node)
+    }
+
+    /// A script is left to its role, because it may hold a formula of the text around it.
+    private func isKept(_ node: Node) -> Bool {
+        if keep.isEmpty { return true }
+        return keep[Int(node)] != 0 || tree[node].tag == .script
+    }
+
+    private mutating func noteSource(of node: Node) {
+        guard let extent = tree[node].extent else { return }
+        sourceStart = min(sourceStart, extent.start)
+        sourceEnd = max(sourceEnd, extent.end)
+    }
+
+    @inline(__always)
+    private mutating func countDepths(of node: Node, step: Int) {
+        let facts = page[node]
+        let tag = tree[node].tag
+        if facts.role == .pre { depths.pre += step }
+        if facts.role == .code { depths.code += step }
+        if facts.role == .item { depths.item += step }
+        if facts.role == .link || tag == .button { depths.control += step }
+        if tag == .td || facts.hints.has(.cell) { depths.cell += step }
+    }
+}
+
+// MARK: Before a node's content
+
+extension RolePass {
+    private mutating func facts(of node: Node) -> Facts {
+        if node == 0 { return Facts(role: .block) }
+        if tree[node].isText { return facts(ofText: node) }
+        let slot = tags.slot(of: node, in: tree)
+        if !slot.isFilled {
+            tags.values[slot.index] = Facts(role: tree.role(ofElement: node), hints: tree.hints(of: node))
+        }
+        var facts = tags.values[slot.index]
+        if keep[orZero: Int(node)] == UInt8(MOCRA_CONTENT_KEEP_HIDDEN) {
+            facts.hints -= .hidden
+            if tree[node].tag == .dialog { facts.role = .block }
+        }
+        if facts.role == .skip { return Facts() }
+        // Only one of a set of tabs is visible at a time.
+        if facts.hints.has(.hidden), tree.attribute("role", of: node).equals("tabpanel") {
+            facts.hints -= .hidden
+        }
+        // A root is written even if it is hidden, because the caller asked for it.
+        if node != page.root, isLeftOut(node, facts.hints) { return Facts() }
+        if depths.cell > 0 { facts.hints |= .value }
+        facts.role = adjustedRole(of: node, facts)
+        return facts
+    }
+
+    private func facts(ofText node: Node) -> Facts {
+        var gap = false
+        var text = tree.source(node).droppingBlanks(gap: &gap)
+        if text.first == "&" { text = tree.text(node).droppingBlanks() }
+        if text.isEmpty { return Facts(role: .text) }
+        if depths.pre == 0, page[tree[node].parent].hints.has(.math), text.isTeX { return Facts(role: .math) }
+        let hasWords = text.firstIndex { !$0.isSpace && !$0.isDigit } != nil
+        return Facts(role: .text, contents: hasWords ? .text | .plainText | .words : .text | .plainText)
+    }
+
+    /// A node outside the selection still separates the words around it, and a cell still fills its column.
+    private func facts(ofUnselected node: Node) -> Facts {
+        if tree[node].isText { return Facts(role: tree.isBlank(node) ? .text : .skip) }
+        let tag = tree[node].tag
+        guard node != 0, !tag.isTablePart || tag == .table, tree.role(ofElement: node).isBlock,
+            !tree.hints(of: node).has(.hidden)
+        else { return Facts() }
+        // An item keeps its number, so that the later ones keep theirs.
+        return Facts(role: tag == .li ? .item : .block)
+    }
+
+    private func isLeftOut(_ node: Node, _ hints: Hints) -> Bool {
+        switch tree[node].tag {
+        // Pages hide these only until a script has run.
+        case .html, .body: return false
+        case .code: return hints.has(.hidden)
+        case .button: if depths.pre > 0 || tree.isCopyButton(node) { return true }
+        case .img: if tree.isSpacer(node) { return true }
+        case .textarea: if tree[node].firstChild == 0 { return true }
+        default: break
+        }
+        if hints.has(depths.pre > 0 ? .hidden | .copy : .hidden) { return true }
+        return hints.has(.renderedMath) && page.hasMathSource(beside: node)
+    }
+
+    /// What attributes and the parent's style change about the role of an element's name.
+    private mutating func adjustedRole(of node: Node, _ facts: Facts) -> Role {
+        switch facts.role {
+        case .icon: return isIcon(node) ? .icon : .skip
+        case .checkbox:
+            if depths.cell > 0 { return .icon }
+            return depths.pre == 0 && tree.showsState(node) ? .checkbox : .spaced
+        case .player:
+            guard depths.pre == 0, depths.control == 0 else { return .skip }
+            return urls.url(ofPlayer: node, in: tree).isEmpty ? .skip : .player
+        case .image:
+            return facts.hints.has(.math) && !tree.attribute("alt", of: node).isEmpty ? .math : .image
+        default: if depths.pre > 0 { return facts.role }
+        }
+        if facts.role == .inline || (facts.role == .block && tree[node].tag == .div) {
+            if facts.hints.has(.texAttribute) { return .math }
+            if facts.hints.has(.table) { return .table }
+            if facts.hints.has(.row) { return .block }
+        }
+        if facts.role != .inline { return page.isListing(node, facts) ? .pre : facts.role }
+        return facts.hints.has(.spaced) ? .spaced : .inline
+    }
+
+    /// An icon in a link or button names an action, and says nothing about the content.
+    private func isIcon(_ node: Node) -> Bool {
+        guard depths.pre == 0, depths.control == 0 || depths.cell > 0 else { return false }
+        return !tree.label(of: node, isInCell: depths.cell > 0).isEmpty
+    }
+
+    /// Adds the styles that reach a node from its parent. An inline element that only a style strikes out is
+    /// like `del`.
+    private func inheritStyle(_ facts: inout Facts, at node: Node) {
+        if facts.hints.has(.struck), facts.role == .inline || facts.role == .strike, depths.pre == 0 {
+            facts.role = .strike
+            facts.hints -= .struck
+        }
+        guard node != page.root else { return }
+        let links = tree[node]
+        facts.hints |=
+            page[links.parent].hints & (facts.hints.has(.flowing) ? .struck : .struck | .keepsLines)
+        // White space that only lays out the source between blocks is no line.
+        if facts.hints.has(.keepsLines), links.isText, facts.contents.isEmpty,
+            page[links.previous != 0 ? links.previous : links.parent].role.isBlock
+        {
+            facts.hints -= .keepsLines
+        }
+    }
+
+    /// The children of a flex or grid container have boxes of their own.
+    private func isBoxed(_ node: Node) -> Bool {
+        let links = tree[node]
+        guard node != page.root, links.previous != 0, page[links.parent].hints.has(.container) else {
+            return false
+        }
+        return !tree[links.previous].isText && page[links.previous].contents.has(.words)
+    }
+}
+
+// MARK: After a node's content
+
+extension RolePass {
+    private func finalRole(of node: Node) -> Role {
+        let facts = page[node]
+        let tag = tree[node].tag
+        if facts.role == .table { return page.settleTable(node) }
+        if node == page.root { return facts.role }
+        if page.isLineNumber(node, isInCode: depths.pre > 0) { return .skip }
+        if !facts.hasContent, facts.role == .inline || tag == .i,
+            facts.hints.has(.labelled | .value) || depths.item > 0, isIcon(node)
+        {
+            return .icon
+        }
+        if facts.role == .link ? page.isToolLink(node) : facts.hints.has(.edit) && !facts.contents.has(.block)
+        {
+            return .skip
+        }
+        return tag == .noscript && page.isImageFallback(node) ? .skip : facts.role
+    }
+
+    @inline(__always)
+    private func addToParent(_ node: Node) {
+        let facts = page[node]
+        guard facts.role != .skip else {
+            page[node].contents = []
+            return
+        }
+        var contents = facts.contents
+        if facts.role != .text { contents |= Self.ownContents(facts, tree[node].tag) }
+        if facts.role == .strong { contents -= .plainText }
+        page[node].contents = contents
+        guard node != page.root else { return }
+        let parent = tree[node].parent
+        contents -= .severalTexts
+        if (page[parent].contents & contents).has(.text) { contents |= .severalTexts }
+        page[parent].contents |= contents
+    }
+
+    private static func ownContents(_ facts: Facts, _ tag: Tag) -> Contents {
+        switch facts.role {
+        case .image, .player: return .image
+        case .math: return .text | .plainText | .words | .math
+        case .icon: return .text | .plainText | .words
+        case .link: return .link
+        case _ where !facts.hasContent: return []
+        case .list: return tag == .ol ? .block | .orderedList : .block
+        case .heading: return .block | .heading
+        case .pre: return .block | .pre
+        case .quote: return .block | .quote
+        case _ where facts.hints.has(.row | .cell): return facts.hints.has(.headerCell) ? .headerCell : []
+        case _ where !facts.role.isBlock: return []
+        case _ where tag == .table || facts.role == .table: return .block | .table
+        case _ where tag == .th: return .headerCell
+        case _ where tag == .td: return facts.hints.has(.codeCell) ? .codeCell : []
+        default: return tag.isTablePart || tag == .caption ? [] : .block
+        }
+    }
+}

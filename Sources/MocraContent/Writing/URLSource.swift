@@ -1,0 +1,137 @@
+/// Chooses and resolves the URLs of links, images and players. A URL is empty if none is safe to write.
+struct URLSource {
+    /// A long base URL makes every reference expensive, also those that are not written in the end.
+    var bytesMax = Int.max
+    private(set) var isExhausted = false
+    private var bytes = 0
+    private let resolve: WrittenContent.Resolver
+
+    init(_ resolve: @escaping WrittenContent.Resolver) { self.resolve = resolve }
+
+    mutating func url(ofLink node: Node, in tree: PageTree) -> TextBuffer {
+        let reference = tree.decodedAttribute("href", of: node)
+        if reference.isEmpty, !tree.hasAttribute("href", of: node) { return TextBuffer() }
+        return resolved(reference.trimmed())
+    }
+
+    mutating func url(ofImage node: Node, in tree: PageTree) -> TextBuffer {
+        let reference = tree.reference(ofImage: node)
+        return reference.isEmpty ? TextBuffer() : resolved(reference)
+    }
+
+    /// What an `iframe`, `video` or `audio` element plays.
+    mutating func url(ofPlayer node: Node, in tree: PageTree) -> TextBuffer {
+        guard tree.isPlayer(node) else { return TextBuffer() }
+        var url = url(ofImage: node, in: tree)
+        var children = tree.children(of: node)
+        while url.isEmpty, tree[node].tag != .iframe, let child = children.next() {
+            if tree[child].tag == .source { url = self.url(ofImage: child, in: tree) }
+        }
+        return url
+    }
+
+    private mutating func resolved(_ reference: Bytes) -> TextBuffer {
+        var url = TextBuffer()
+        guard !isExhausted, !reference.hasUnsafeScheme else { return url }
+        resolve(reference, &url)
+        bytes += url.count
+        isExhausted = bytes > bytesMax
+        if url.span.hasUnsafeScheme { url.removeAll() }
+        return url
+    }
+}
+
+/// The attributes that may name an image's file, in order of preference. Where a lazy-loading attribute is
+/// present, `src` is a placeholder. Those that end in "srcset" hold a list of candidates.
+package let imageAttributeNames: [StaticString] = [
+    "data-src", "data-lazy-src", "data-original", "data-actualsrc", "data-lazy", "data-lazyload",
+    "data-srcset",
+    "data-lazy-srcset", "src", "srcset",
+]
+
+extension PageTree {
+    /// An image's URL as the page has it.
+    @_lifetime(copy self)
+    func reference(ofImage node: Node) -> Bytes {
+        let names = imageAttributeNames.span
+        var best = Bytes()
+        var bestRank = names.count
+        var seen = 0
+        var attribute = attributes(of: node)
+        while attribute.advance() {
+            let name = attribute.name
+            guard let rank = (0..<bestRank).first(where: { name.equals(names[$0]) }), seen & 1 << rank == 0
+            else { continue }
+            seen |= 1 << rank
+            var value = decoded(attribute.value).trimmed()
+            if name.hasSuffix("srcset") { value = value.largestCandidate() }
+            guard !value.isEmpty, !value.hasUnsafeScheme else { continue }
+            best = value
+            bestRank = rank
+        }
+        if !best.isEmpty { return best }
+        // In a picture element, the source before the image may have the only URL.
+        var source = self[node].previous
+        if self[source].isText { source = self[source].previous }
+        guard self[source].tag == .source else { return Bytes() }
+        let name: StaticString = hasAttribute("data-srcset", of: source) ? "data-srcset" : "srcset"
+        return decodedAttribute(name, of: source).largestCandidate()
+    }
+
+    /// The text of the link to what an element plays.
+    @_lifetime(copy self)
+    func label(ofPlayer node: Node) -> Bytes {
+        let title = decodedAttribute("title", of: node).droppingBlanks()
+        return title.isEmpty ? Bytes(source(node).equals("audio") ? "Audio" : "Video") : title
+    }
+
+    fileprivate func isPlayer(_ node: Node) -> Bool {
+        // A video that plays by itself, without controls, is a background.
+        guard self[node].tag == .iframe else {
+            return !hasAttribute("autoplay", of: node) || hasAttribute("controls", of: node)
+        }
+        // Frames also hold advertisements, forms and counters.
+        if hasAttribute("allowfullscreen", of: node) { return true }
+        return reference(ofImage: node).contains(anyOf: ["/embed/", "//player."])
+    }
+}
+
+extension Span<UInt8> {
+    /// Whether the URL runs a script, holds its data or points into the reader's own machine. Browsers ignore
+    /// tabs and line ends in a scheme.
+    fileprivate var hasUnsafeScheme: Bool {
+        guard first.isSpace || first.lowercased.isOne(of: "jvdbfa") else { return false }
+        var letters = [16 of UInt8](repeating: 0)
+        var length = 0
+        for at in indices where !self[at].isSpace {
+            letters[length] = self[at]
+            length += 1
+            if length == letters.count { break }
+        }
+        return letters.span.hasPrefix(anyOf: [
+            "javascript:", "vbscript:", "data:", "blob:", "file:", "about:",
+        ])
+    }
+
+    /// The candidate of a srcset with the greatest width or density (HTML Standard, section 4.8.4.3.10).
+    @_lifetime(copy self)
+    fileprivate func largestCandidate() -> Bytes {
+        var list = self
+        var best = Bytes()
+        var bestSize = 0
+        while case var url = list.takeWord(), !url.isEmpty {
+            var size = 0
+            if url.last == "," {
+                url = url.dropLast()
+            } else {
+                list = list.droppingBlanks()
+                size = list.prefix(9).leadingNumber ?? 0
+                list = list.drop { $0 != "," }.dropFirst()
+            }
+            guard !url.isEmpty, !url.hasUnsafeScheme, best.isEmpty || size > bestSize else { continue }
+            best = url
+            bestSize = size
+        }
+        return best
+    }
+}
