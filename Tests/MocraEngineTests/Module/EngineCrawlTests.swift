@@ -131,7 +131,7 @@ struct EngineCrawlTests {
 
     @Test
     func `a seed URL that redirects out of scope is reported with the redirect's target`() async throws {
-        let site = FakeSite(["http://a.test/": .redirect(301, "http://www.b.test/")])
+        let site = FakeSite(["http://a.test/": .redirect(302, "http://www.b.test/")])
         let crawled = try await crawl(site, from: ["http://a.test/"], lanes: 2)
         let notice = try #require(crawled.summary.notices.first)
         #expect(crawled.summary.notices.count == 1)

@@ -28,9 +28,7 @@ package struct ScrapedContent: Sendable {
 
     private static let gapCode: String = "document_incomplete"
     /// These are about a page's links or about the machine, and say nothing about its content.
-    private static let otherCodes: Set<String> = [
-        "browser_protection", "links_refused", "pattern_limit", "session_ids",
-    ]
+    private static let otherCodes: Set<String> = ["browser_protection", "links_refused", "pattern_limit"]
 
     package let content: PageContent
     package let gap: String?
