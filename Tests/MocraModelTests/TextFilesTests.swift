@@ -18,8 +18,8 @@ struct TextFilesTests {
         "url,name\n@A,Home\n@B,About\n", "name;price;link\nx;1,5;@A\n;;\ny;2,5;@B\n",
         "Site audit,,\n,,\nid,Address,note\n1,@A,\"two\nlines, \"\"quoted\"\"\"\n2,@B,\n",
         "sep=;\n@A;x\n@B;y\n", "1,@A\n2,@B\n", "#1,@A\n#2,@B\n", "@A #home\n@B",
-        "name,url\n#1 Shop,@A\n# note, x\n#N/A,@B\n", "#,Referrer,URL\n1,@B,@A\n2,@A,@B",
-        "image,url\nhttp://c.test/i,@A\nhttp://c.test/j,@B\n", "url,n\n@A,\"5 inch\n@B,\"x\"\n",
+        "name,url\n#1 Shop,@A\n# note, x\n#N/A,@B\n", "#,Domain,URL\n1,a.test,@A\n2,b.test,@B",
+        "url,n\n@A,\"5 inch\n@B,\"x\"\n",
         "url,n\n@A,1\n\u{FEFF}url,n\n@B,2\n", "名前,リンク\nあ,@A\nい,@B\n",
     ]
 
@@ -49,6 +49,8 @@ struct TextFilesTests {
             ("a", "http://a.test/?q=is http", "http://a.test/?q=is%20http", 0),
             ("a", "url,n\nhttp://a.test/a,b,1\n#http://b.test/,2", "http://a.test/a", 1),
             ("a", "Domain,Page URL\na.test,http://a.test/p", "http://a.test/p", 1),
+            ("a", "#,Referrer,URL\n1,http://b.test/,http://a.test/", "http://a.test/", 1),
+            ("a", "image,url\nhttp://c.test/i,http://a.test/", "http://a.test/", 1),
             ("a", "from,to\na.test,b.test", "https://a.test/", 1),
             ("a", "My list\na.test\n1.5\nme@b.test\nindex.html", "https://a.test/", 4),
         ]
@@ -59,14 +61,21 @@ struct TextFilesTests {
         }
     }
 
-    @Test("UTF-16 and Latin-1 text files are decoded, and binary files are refused")
+    @Test("UTF-16 with a mark is decoded, and other encodings and binary files are refused")
     func encodings() throws {
         let little: [UInt8] = "café\r\nb".utf16.flatMap { unit -> [UInt8] in [UInt8(unit), 0] }
         let big: [UInt8] = "café\rb".utf16.flatMap { unit -> [UInt8] in [0, UInt8(unit)] }
         let legacy = "café\nb".utf16.map { UInt8($0) }
-        let files: [[UInt8]] = [[0xFF, 0xFE] + little, [0xFE, 0xFF] + big, little, big, legacy]
-        for bytes in files { #expect(try TextFile(bytes, name: "a").text == "café\nb") }
-        #expect(throws: TextFileError.self) { try TextFile(legacy, name: "a").secret() }
+        for bytes in [[0xFF, 0xFE] + little, [0xFE, 0xFF] + big] {
+            #expect(try TextFile(bytes, name: "a").text == "café\nb")
+        }
+        let directory = try TemporaryDirectory()
+        for bytes in [little, big, legacy] {
+            let path = try directory.write("a", bytes)
+            #expect(throws: TextFileError.self) { try TextFile(path: path) }
+        }
+        let commented = try TextFile(path: try directory.write("a", Array("# ".utf8) + legacy))
+        #expect(commented.entries.map(\.text) == ["b"])
         #expect(throws: TextFileError.self) { try textFile("PK\u{3}\u{4}\0\0") }
         #expect(try textFile("\u{FEFF}# proxy\r\n#pass word\r\n\r\n").secret() == "#pass word")
     }

@@ -29,7 +29,7 @@ struct LineDecoder {
             let other = head == nil ? "" : ", or export a spreadsheet as CSV"
             throw TextFileError(
                 path: name,
-                reason: "not UTF-8, or UTF-16 with a byte order mark; save it as UTF-8 text\(other)")
+                reason: "not UTF-8, or UTF-16 with a byte order mark; save it as plain UTF-8 text\(other)")
         }
         if let count = head?.count { head? += decoded.prefix(1_024 - count) }
         // A final CR may be half of a CRLF, so it ends its line only with the next chunk.

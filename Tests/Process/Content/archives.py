@@ -107,7 +107,7 @@ def test_a_directory_replays_its_archives_in_order(lab: Lab) -> None:
     folder = lab.directory / "all"
     (folder / "later").mkdir(parents=True)
     (folder / "1.cdxj").write_text("an index")
-    assert "no .warc or .warc.gz file" in run(lab, "replay", "--warc", "all", code=2).stderr
+    assert "no .warc, .warc.gz" in run(lab, "replay", "--warc", "all", code=2).stderr
     (folder / "later/3.warc.gz").write_bytes(capture("/a", "new"))
     (folder / "2.warc").write_bytes(gzip.decompress(capture("/c", "c")))
     (folder / "1.warc.gz").write_bytes(capture("/a", "old") + capture("/b", "b"))

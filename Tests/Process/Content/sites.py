@@ -74,7 +74,7 @@ def reader(program: str) -> Path:
     """A program of the environment that has the packages of requirements.txt."""
     path = ROOT / ".build/readers/bin" / program
     if not path.exists():
-        raise Skip("pywb and webdataset are not installed: run make test-full PART=sinks")
+        raise Skip("pywb, webdataset and datasets are not installed: run make test-full PART=sinks")
     return path
 
 

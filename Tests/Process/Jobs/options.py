@@ -69,6 +69,9 @@ def samples(lab, site):
     table = {
         "urls": [site.other],
         "from": ["--from", seeds],
+        "url-column": ["--from", file("two.csv", f"url,b\n{site.url},{site.other}/one"), "--url-column", "b"],
+        "no-offsite-files": [*save, "--save-match", "bin$|/$", "--no-offsite-files"],
+        "tar-member": ["-o", "OUT/more/files.tar", "--tar-member", "jpg"],
         "list": ["--list", "--from", seeds],
         "output": ["-o", "OUT/more/pages.warc.gz"],
         "warc-bodies": ["--warc-bodies", "received", "-o", "OUT/more/pages.warc.gz"],

@@ -133,6 +133,7 @@ extension WatchedLists where List == BlockList {
         return try SharedBlockLists.byPaths.withLock { shared throws(BlockList.Failure) in
             if let lists = shared[paths]?.lists { return lists }
             let lists = try BlockLists(paths)
+            shared = shared.filter { $0.value.lists != nil }
             shared[paths] = SharedBlockLists(lists: lists)
             return lists
         }
