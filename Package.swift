@@ -151,12 +151,17 @@ let package = Package(
             cSettings: hotCSettings
         ),
 
+        // The JSON parser: bytes in, ranges out.
+        .target(name: "CMocraJSON", cSettings: hotCSettings),
+        // That parser for Swift, and the reader of literals in JavaScript.
+        .target(name: "MocraJSON", dependencies: ["CMocraJSON"], swiftSettings: hotSwiftSettings),
+
         // What a service embeds: fetch client, URLs and envelopes. It re-exports MocraMessaging.
         .target(
             name: "MocraFastPath",
             dependencies: [
                 "MocraMessaging", "CMocraIO", "CXXHash", "CPSL", "CZlib", "CZstd", "CDeflate", "COpenSSL",
-                .product(name: "HTTPTypes", package: "swift-http-types"),
+                "MocraJSON", .product(name: "HTTPTypes", package: "swift-http-types"),
             ],
             swiftSettings: swiftSettings),
 
@@ -205,8 +210,6 @@ let package = Package(
         .target(name: "CMocraHTML", cSettings: hotCSettings),
         // XPath 1.0 on that parser's tree.
         .target(name: "MocraXPath", dependencies: ["CMocraHTML"], swiftSettings: hotSwiftSettings),
-        // The JSON reader, which also gives ranges.
-        .target(name: "CMocraJSON", cSettings: hotCSettings),
         // The selection of a page's main content.
         .target(name: "CMocraContent", dependencies: ["CMocraHTML", "CMocraJSON"], cSettings: hotCSettings),
         // That content as text, Markdown or HTML, a page's metadata, and the text of PDFs.
@@ -239,8 +242,9 @@ let package = Package(
         .target(
             name: "MocraExtraction",
             dependencies: [
-                "MocraSupport", "CMocraHTML", "CMocraJSON", "CMocraContent", "MocraContent", "CMocraOS", "CMocraXML",
-                "CPCRE2", "MocraXPath",
+                "MocraSupport", "CMocraHTML", "CMocraJSON", "CMocraContent", "MocraContent", "CMocraOS",
+                "CMocraXML",
+                "CPCRE2", "MocraJSON", "MocraXPath",
                 .product(name: "RawStructuredFieldValues", package: "swift-http-structured-headers"),
             ],
             swiftSettings: swiftSettings),
@@ -252,7 +256,7 @@ let package = Package(
             name: "CMocraWARC", dependencies: ["COpenSSL", "CZlib", "CDeflate"], cSettings: hotCSettings),
         .target(
             name: "MocraSinks",
-            dependencies: ["MocraModel", "CMocraOS", "CMocraWARC", "CLibPQ", deque, heap],
+            dependencies: ["MocraModel", "MocraJSON", "CMocraOS", "CMocraWARC", "CLibPQ", deque, heap],
             swiftSettings: swiftSettings),
         .target(
             name: "MocraConfiguration",
@@ -271,12 +275,15 @@ let package = Package(
 
         // The Parquet file writer.
         .target(name: "CMocraParquet", dependencies: ["CZstd", "CMocraJSON"], cSettings: hotCSettings),
+        .target(name: "MocraParquet", dependencies: ["CZstd", "MocraJSON"], swiftSettings: hotSwiftSettings),
         // The client libraries of databases and message brokers, loaded on first use.
         .target(name: "CMocraClients", dependencies: ["COpenSSL"], cSettings: cSettings),
         // Sinks for Parquet files, object stores, databases and message brokers.
         .target(
             name: "MocraConnectors",
-            dependencies: ["MocraConfiguration", "CMocraParquet", "CMocraClients", "COpenSSL", deque],
+            dependencies: [
+                "MocraConfiguration", "CMocraParquet", "MocraParquet", "CMocraClients", "COpenSSL", deque,
+            ],
             swiftSettings: swiftSettings),
 
         // Backups, restores and shard files.
@@ -387,7 +394,8 @@ let package = Package(
             name: "CMocraJSONTests", dependencies: ["CMocraJSON", "TestSupport"], swiftSettings: swiftSettings
         ),
         .testTarget(
-            name: "CMocraContentTests", dependencies: ["MocraContent", "CMocraContent", "CMocraHTML", "TestSupport"],
+            name: "CMocraContentTests",
+            dependencies: ["MocraContent", "CMocraContent", "CMocraHTML", "TestSupport"],
             swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraMessagingTests",

@@ -5,21 +5,36 @@
 #include <stdlib.h>
 #include <string.h>
 
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
+
 _Static_assert(sizeof(mocra_json_node) == 20, "as the header says");
+
+#define NO_CONTAINER UINT32_MAX
 
 typedef struct reader {
     const uint8_t *data;
     uint32_t length;
     uint32_t at;
+    // How many more containers may be opened.
+    uint32_t depth_left;
+    // The innermost open container. Until it is closed, its `next` is the one around it.
+    uint32_t open;
     mocra_json_tree *tree;
     mocra_json_fault *fault;
     int result;
 } reader;
 
-static bool refuse(reader *reader, uint32_t offset, const char *reason) {
-    if (reader->result == 0) *reader->fault = (mocra_json_fault){offset, reason};
+static bool fail(reader *reader, mocra_json_problem problem, uint32_t offset, const char *reason) {
+    if (reader->at >= reader->length) problem = MOCRA_JSON_TRUNCATED;
+    if (reader->result == 0) *reader->fault = (mocra_json_fault){offset, reason, problem};
     reader->result = -EINVAL;
     return false;
+}
+
+static bool refuse(reader *reader, uint32_t offset, const char *reason) {
+    return fail(reader, MOCRA_JSON_UNEXPECTED, offset, reason);
 }
 
 // The current byte, or 0 at the end, which is invalid in JSON.
@@ -50,10 +65,20 @@ static int hex_value(uint8_t byte) {
 }
 
 // Where the first quote, backslash or control character is, from `at` on; the length when there is none.
-static uint32_t find_string_end(const reader *reader, uint32_t at) {
+static inline uint32_t find_string_end(const reader *reader, uint32_t at) {
     const uint64_t ones = 0x0101010101010101u;
     const uint64_t highs = 0x8080808080808080u;
     const uint8_t *data = reader->data;
+#ifdef __SSE2__
+    for (; reader->length - at >= 16; at += 16) {
+        __m128i block = _mm_loadu_si128((const __m128i *)(const void *)(data + at));
+        __m128i quotes = _mm_cmpeq_epi8(block, _mm_set1_epi8('"'));
+        __m128i backslashes = _mm_cmpeq_epi8(block, _mm_set1_epi8('\\'));
+        __m128i controls = _mm_cmpeq_epi8(block, _mm_min_epu8(block, _mm_set1_epi8(' ' - 1)));
+        unsigned found = (unsigned)_mm_movemask_epi8(quotes | backslashes | controls);
+        if (found != 0) return at + (uint32_t)__builtin_ctz(found);
+    }
+#endif
     while (reader->length - at >= 8) {
         uint64_t block;
         memcpy(&block, data + at, 8);
@@ -76,15 +101,15 @@ static bool take_escape(reader *reader) {
     if (kind == 'u') {
         for (int digit = 0; digit < 4; digit++, reader->at++)
             if (hex_value(peek(reader)) < 0)
-                return refuse(reader, start, "\\u needs four hexadecimal digits");
+                return fail(reader, MOCRA_JSON_BAD_STRING, start, "\\u needs four hexadecimal digits");
         return true;
     }
     return (kind != 0 && strchr("\"\\/bfnrt", kind) != NULL) ||
-           refuse(reader, start, "unknown escape sequence");
+           fail(reader, MOCRA_JSON_BAD_STRING, start, "unknown escape sequence");
 }
 
 // Reads a string, starting at its opening quote.
-static bool take_string(reader *reader, mocra_json_node *node) {
+static inline __attribute__((always_inline)) bool take_string(reader *reader, mocra_json_node *node) {
     uint32_t start = reader->at++;
     bool has_escapes = false;
     while (true) {
@@ -92,7 +117,7 @@ static bool take_string(reader *reader, mocra_json_node *node) {
         if (reader->at == reader->length) return refuse(reader, start, "unterminated string");
         if (reader->data[reader->at] == '"') break;
         if (reader->data[reader->at] != '\\')
-            return refuse(reader, reader->at, "a control character in a string");
+            return fail(reader, MOCRA_JSON_BAD_STRING, reader->at, "a control character in a string");
         has_escapes = true;
         if (!take_escape(reader)) return false;
     }
@@ -140,7 +165,7 @@ static bool take_word(reader *reader, const char *word, mocra_json_kind kind, mo
 
 // Nodes
 
-static mocra_json_node *add(reader *reader) {
+static inline mocra_json_node *add(reader *reader) {
     mocra_json_tree *tree = reader->tree;
     if (tree->count == tree->capacity) {
         uint32_t capacity = tree->capacity * 2;
@@ -175,7 +200,7 @@ static bool take_scalar(reader *reader, mocra_json_node *node) {
 }
 
 // A member's name and its colon.
-static bool take_name(reader *reader) {
+static inline __attribute__((always_inline)) bool take_name(reader *reader) {
     skip_spaces(reader);
     if (peek(reader) != '"') return refuse(reader, reader->at, "expected a quoted key");
     mocra_json_node *node = add(reader);
@@ -189,9 +214,9 @@ static bool take_name(reader *reader) {
 }
 
 // After a value, closes finished containers and moves to the next value. False at the end or on an error.
-static bool close_ended(reader *reader, const uint32_t *open, uint32_t *depth) {
-    while (*depth > 0) {
-        mocra_json_node *parent = &reader->tree->nodes[open[*depth - 1]];
+static inline __attribute__((always_inline)) bool close_ended(reader *reader) {
+    while (reader->open != NO_CONTAINER) {
+        mocra_json_node *parent = &reader->tree->nodes[reader->open];
         bool is_object = parent->kind == MOCRA_JSON_OBJECT;
         parent->count++;
         skip_spaces(reader);
@@ -202,14 +227,15 @@ static bool close_ended(reader *reader, const uint32_t *open, uint32_t *depth) {
         if (peek(reader) != (is_object ? '}' : ']'))
             return refuse(reader, reader->at, is_object ? "expected , or }" : "expected , or ]");
         parent->end = ++reader->at;
+        reader->open = parent->next;
         parent->next = reader->tree->count;
-        --*depth;
+        reader->depth_left++;
     }
     return false;
 }
 
 // Reads one value. A non-empty container is left open, with its first value next.
-static bool take_value(reader *reader, uint32_t *open, uint32_t *depth) {
+static bool take_value(reader *reader) {
     skip_spaces(reader);
     uint8_t byte = peek(reader);
     bool is_object = byte == '{';
@@ -218,7 +244,7 @@ static bool take_value(reader *reader, uint32_t *open, uint32_t *depth) {
     if (!is_object && byte != '[') {
         if (!take_scalar(reader, node)) return false;
         node->next = reader->tree->count;
-        return close_ended(reader, open, depth);
+        return close_ended(reader);
     }
     *node =
         (mocra_json_node){.start = reader->at++, .kind = is_object ? MOCRA_JSON_OBJECT : MOCRA_JSON_ARRAY};
@@ -226,33 +252,45 @@ static bool take_value(reader *reader, uint32_t *open, uint32_t *depth) {
     if (peek(reader) == (is_object ? '}' : ']')) {
         node->end = ++reader->at;
         node->next = reader->tree->count;
-        return close_ended(reader, open, depth);
+        return close_ended(reader);
     }
-    if (*depth == MOCRA_JSON_DEPTH_MAX) return refuse(reader, node->start, "nested too deeply");
-    open[(*depth)++] = reader->tree->count - 1;
+    if (reader->depth_left == 0) return fail(reader, MOCRA_JSON_TOO_DEEP, node->start, "nested too deeply");
+    reader->depth_left--;
+    node->next = reader->open;
+    reader->open = reader->tree->count - 1;
     return !is_object || take_name(reader);
 }
 
-int mocra_json_tree_init(mocra_json_tree *tree, const uint8_t *data, size_t length, mocra_json_fault *fault) {
+int mocra_json_tree_parse(mocra_json_tree *tree, const uint8_t *data, size_t length, uint32_t depth_max,
+                          mocra_json_fault *fault) {
     *fault = (mocra_json_fault){0};
     if (length > MOCRA_JSON_BYTES_MAX) {
-        *fault = (mocra_json_fault){MOCRA_JSON_BYTES_MAX, "longer than 1 GiB"};
+        *fault = (mocra_json_fault){.offset = MOCRA_JSON_BYTES_MAX, .reason = "longer than 1 GiB"};
         return -EINVAL;
     }
-    // Typical JSON has about one node per 16 bytes.
-    uint32_t capacity = (uint32_t)length / 16 + 16;
-    *tree = (mocra_json_tree){.data = data, .capacity = capacity};
-    tree->nodes = malloc(capacity * sizeof(*tree->nodes));
-    if (tree->nodes == NULL) return -ENOMEM;
+    if (tree->nodes == NULL) {
+        // Typical JSON has about one node per 16 bytes.
+        tree->capacity = (uint32_t)length / 16 + 16;
+        tree->nodes = malloc(tree->capacity * sizeof(*tree->nodes));
+        if (tree->nodes == NULL) return -ENOMEM;
+    }
+    tree->data = data;
+    tree->count = 0;
     reader reader = {.data = data, .length = (uint32_t)length, .tree = tree, .fault = fault};
-    uint32_t open[MOCRA_JSON_DEPTH_MAX];
-    uint32_t depth = 0;
-    while (take_value(&reader, open, &depth)) continue;
+    reader.depth_left = depth_max;
+    reader.open = NO_CONTAINER;
+    while (take_value(&reader)) continue;
     skip_spaces(&reader);
     if (reader.result == 0 && reader.at < reader.length)
-        refuse(&reader, reader.at, "unexpected text after the value");
-    if (reader.result != 0) mocra_json_tree_free(tree);
+        fail(&reader, MOCRA_JSON_TRAILING, reader.at, "unexpected text after the value");
     return reader.result;
+}
+
+int mocra_json_tree_init(mocra_json_tree *tree, const uint8_t *data, size_t length, mocra_json_fault *fault) {
+    *tree = (mocra_json_tree){0};
+    int result = mocra_json_tree_parse(tree, data, length, MOCRA_JSON_DEPTH_MAX, fault);
+    if (result != 0) mocra_json_tree_free(tree);
+    return result;
 }
 
 void mocra_json_tree_free(mocra_json_tree *tree) {
@@ -295,7 +333,7 @@ static size_t put_scalar(uint32_t scalar, uint8_t *out) {
 }
 
 // Decodes the byte or escape at `*at` into `out`, advances `*at`, and returns the decoded length.
-static size_t take_meaning(const uint8_t *data, size_t length, size_t *at, uint8_t out[4]) {
+static size_t take_meaning(const uint8_t *data, size_t length, size_t *at, uint8_t *out) {
     static const char kinds[] = "bfnrt";
     static const char meanings[] = "\b\f\n\r\t";
     out[0] = data[(*at)++];
@@ -311,9 +349,14 @@ size_t mocra_json_decode(const uint8_t *data, size_t length, uint8_t *out) {
     size_t at = 0;
     size_t written = 0;
     while (at < length) {
-        uint8_t meaning[4];
-        size_t count = take_meaning(data, length, &at, meaning);
-        memcpy(out + written, meaning, count);
+        if (data[at] == '\\') {
+            written += take_meaning(data, length, &at, out + written);
+            continue;
+        }
+        const uint8_t *escape = memchr(data + at, '\\', length - at);
+        size_t count = escape == NULL ? length - at : (size_t)(escape - data) - at;
+        memcpy(out + written, data + at, count);
+        at += count;
         written += count;
     }
     return written;

@@ -53,7 +53,7 @@ package struct CrawlPlan: Codable, Equatable {
     var continuesArchives: Bool?
     var outputSecret: String?
     var outputArray: Bool?
-    /// See `SinkDestination.keepsLines`. In the stored plan of an earlier version, nil stands for all outputs.
+    /// See `SinkDestination.keepsLines`. In an earlier version's stored plan, nil means all outputs.
     var lineOutputs: [String]?
     /// Nil without a response cache.
     var cache: CachePlan?

@@ -13,7 +13,7 @@ struct PostgresRefusalTests {
             attempt + "SSL error: certificate verify failed",
             attempt + "server certificate for \"a\" does not match host name \"b\"",
             attempt
-                + "root certificate file \"a.crt\" does not exist\nEither provide the file or change sslmode.",
+                + "root certificate file \"a.crt\" does not exist\nProvide the file.",
             attempt + "server does not support SSL, but SSL was required",
             attempt + "FATAL:  08P01: SASL authentication failed",
             attempt + "FATAL:  08P01: no such database: shop",

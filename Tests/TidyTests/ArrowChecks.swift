@@ -67,7 +67,11 @@ enum ArrowChecks {
             ]),
         ImportRule(
             module: "CMocraJSON", within: ["Sources", "Tests"],
+<<<<<<< HEAD
             only: ["Sources/MocraContent", "Sources/MocraExtraction", "Tests/CMocraJSONTests"]),
+=======
+            only: ["Sources/MocraExtraction", "Sources/MocraJSON", "Tests/CMocraJSONTests"]),
+>>>>>>> 1de352cd (Port the Parquet encoder and the JavaScript reader to Swift, and keep one JSON parser)
         ImportRule(
             module: "CPCRE2", within: ["Sources", "Tests"], only: ["Sources/MocraExtraction"]),
         ImportRule(
@@ -89,7 +93,8 @@ enum ArrowChecks {
             module: "CTimeZone", within: ["Sources", "Tests"], only: ["Sources/MocraConfiguration/Cron"]),
         ImportRule(module: "CBrotli", within: ["Sources", "Tests"], only: ["Sources/mocra-bench/Capacity"]),
         ImportRule(
-            module: "CZstd", within: ["Sources", "Tests"], only: ["Sources/MocraFastPath/Envelope"]),
+            module: "CZstd", within: ["Sources", "Tests"],
+            only: ["Sources/MocraFastPath/Envelope", "Sources/MocraParquet/Bytes"]),
         ImportRule(
             module: "CDeflate", within: ["Sources", "Tests"], only: ["Sources/MocraFastPath/Envelope"]),
         ImportRule(
@@ -126,7 +131,7 @@ enum ArrowChecks {
         ImportRule(module: "MocraBrokers", within: ["Sources"], only: aboveEngine),
         ImportRule(module: "MocraBrowser", within: ["Sources"], only: ["Sources/mocra"]),
         ImportRule(module: "MocraConnectors", within: ["Sources"], only: ["Sources/mocra"]),
-        ImportRule(module: "CMocraParquet", within: ["Sources"], only: ["Sources/MocraConnectors/Parquet"]),
+        ImportRule(module: "MocraParquet", within: ["Sources"], only: ["Sources/MocraConnectors/Parquet"]),
         ImportRule(module: "CMocraWARC", within: ["Sources"], only: ["Sources/MocraSinks"]),
         ImportRule(module: "CMocraClients", within: ["Sources"], only: ["Sources/MocraConnectors/Servers"]),
         ImportRule(module: "MocraBackup", within: ["Sources"], only: aboveCluster),
@@ -197,7 +202,7 @@ enum ArrowChecks {
         (
             "zstd",
             [
-                "Sources/CMocraIO/decoding/decode_zstd.c", "Sources/CMocraParquet/chunk.h",
+                "Sources/CMocraIO/decoding/decode_zstd.c",
                 "Sources/System/CZstd/shim.h",
             ]
         ),

@@ -1,6 +1,5 @@
 // Parses a complete JSON text (RFC 8259) into an array of nodes in document order. Nodes point into the text
-// and nothing is converted, so numbers keep all their digits. mocra_script.h converts JavaScript literals to
-// JSON for it.
+// and nothing is converted, so numbers keep all their digits.
 #ifndef MOCRA_JSON_H
 #define MOCRA_JSON_H
 
@@ -42,11 +41,20 @@ typedef struct mocra_json_tree {
     uint32_t capacity;
 } mocra_json_tree;
 
+typedef enum mocra_json_problem {
+    MOCRA_JSON_UNEXPECTED = 0,
+    MOCRA_JSON_TRUNCATED,
+    MOCRA_JSON_BAD_STRING,
+    MOCRA_JSON_TOO_DEEP,
+    MOCRA_JSON_TRAILING,
+} mocra_json_problem;
+
 typedef struct mocra_json_fault {
     // The byte offset of the error.
     size_t offset;
     // A short, static description.
     const char *reason;
+    mocra_json_problem problem;
 } mocra_json_fault;
 
 enum {
@@ -60,6 +68,11 @@ enum {
 //
 // Complexity: linear. A node takes 20 bytes, and there is at most one per two bytes of input.
 int mocra_json_tree_init(mocra_json_tree *tree, const uint8_t *data, size_t length, mocra_json_fault *fault);
+
+// The same for a tree that is zeroed or has been used, whose memory it reuses. Free the tree even after an
+// error. Nesting costs no stack, so `depth_max` may be any number.
+int mocra_json_tree_parse(mocra_json_tree *tree, const uint8_t *data, size_t length, uint32_t depth_max,
+                          mocra_json_fault *fault);
 
 void mocra_json_tree_free(mocra_json_tree *tree);
 

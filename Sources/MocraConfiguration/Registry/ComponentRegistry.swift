@@ -39,7 +39,7 @@ public struct ComponentRegistry: Sendable {
     /// Opens a sink for an embedded engine, from a destination such as `items.csv` or `postgres:items`.
     ///
     /// The URL scheme selects the type, or else the file extension. A known format that no type writes, such
-    /// as `.xlsx`, is refused. Any other path is JSON Lines, even `.json`, since a later call may append to it.
+    /// as `.xlsx`, is refused. Any other path is JSON Lines, even `.json`, since a caller may append to it.
     ///
     /// - Parameter appending: Keeps what the destination holds, for a run that resumes.
     ///

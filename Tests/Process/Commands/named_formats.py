@@ -36,7 +36,7 @@ def test_json_and_csv_read_every_file_back_after_a_stop_and_a_kill(lab):
     assert json.loads(gzip.decompress((lab.directory / "b.JSON.gz").read_bytes())) == items
     rows = table(lab.directory / "a.csv", "excel")
     assert [row["url"] for row in rows] == [item["url"] for item in items]
-    assert table(lab.directory / "a.tsv", "excel-tab") == rows == table(lab.directory / "b.tsv.gz", "excel-tab")
+    assert [table(lab.directory / name, "excel-tab") for name in ("a.tsv", "b.tsv.gz")] == [rows, rows]
 
 
 def test_cells_come_back_as_the_page_has_them(lab):

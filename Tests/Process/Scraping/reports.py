@@ -5,7 +5,7 @@ import itertools
 import json
 import re
 
-from Scraping.rig import LIST, Case, Reply, data, page, rows, step
+from Scraping.rig import LIST, Case, Reply, page, rows, step
 
 
 def chain(request):
