@@ -67,11 +67,10 @@ enum ArrowChecks {
             ]),
         ImportRule(
             module: "CMocraJSON", within: ["Sources", "Tests"],
-<<<<<<< HEAD
-            only: ["Sources/MocraContent", "Sources/MocraExtraction", "Tests/CMocraJSONTests"]),
-=======
-            only: ["Sources/MocraExtraction", "Sources/MocraJSON", "Tests/CMocraJSONTests"]),
->>>>>>> 1de352cd (Port the Parquet encoder and the JavaScript reader to Swift, and keep one JSON parser)
+            only: [
+                "Sources/MocraContent", "Sources/MocraExtraction", "Sources/MocraJSON",
+                "Tests/CMocraJSONTests",
+            ]),
         ImportRule(
             module: "CPCRE2", within: ["Sources", "Tests"], only: ["Sources/MocraExtraction"]),
         ImportRule(

@@ -121,7 +121,7 @@ struct Column: ~Copyable {
 
     // MARK: Widening
 
-    /// Whether a cell would fit if the column had doubles, and has a number that is not written as an integer.
+    /// Whether a cell would fit a column of doubles, and has a number that is not written as an integer.
     func needsDoubles(for number: Int, of index: borrowing JSONIndex, in line: Bytes) -> Bool {
         guard type == .int else { return false }
         var trial = Column(Schema.Field(name: [], type: .float, isList: isList))
