@@ -1,5 +1,6 @@
 internal import CMocraHTML
 public import MocraFastPath
+internal import MocraXPath
 internal import Synchronization
 
 /// A page of HTML, with the elements that a browser without scripts would show, or an XML response.
@@ -38,7 +39,7 @@ internal import Synchronization
     let syntax: MarkupSyntax
     private let state: Mutex<State>
     /// Built on the first XPath query.
-    let xpathTree = Mutex<XPathTree?>(nil)
+    private let xpathDocument = Mutex<XPathDocument?>(nil)
     let jsonBlocks = SearchMemory<HTMLNode.Key, JSONBlock>()
     let scriptValues = SearchMemory<String, JSONSelection>()
     let textSearches = TextSearches()
@@ -209,6 +210,19 @@ internal import Synchronization
             }
             let isCut = unsafe state.search.is_failed || tree.pointee.is_cut
             return isCut ? nil : matches
+        }
+    }
+
+    func search(_ program: XPathProgram, from number: UInt32) throws(XPathError) -> [XPathDocument.Match] {
+        try xpathDocument.withLock { known throws(XPathError) in
+            let document = known ?? XPathDocument(unsafe Markup(tree, bytesCount: text.count, isXML: isXML))
+            known = document
+            defer {
+                while let prefix = document.unknownPrefixes.popLast() {
+                    faults.warn(CrawlWarning("unknown_namespace_prefix", subject: prefix, example: url.href))
+                }
+            }
+            return try document.evaluate(program, from: number)
         }
     }
 

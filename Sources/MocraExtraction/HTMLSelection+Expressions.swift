@@ -1,7 +1,7 @@
 // Queries on a selection with XPath and regular expressions, and for JSON in scripts.
 internal import CMocraHTML
 internal import MocraFastPath
-internal import Synchronization
+internal import MocraXPath
 
 extension HTMLSelection {
     /// Evaluates an XPath expression, such as `.//a/@href`, from each node. Duplicates are removed.
@@ -99,8 +99,6 @@ extension HTMLNode {
 extension HTMLDocument {
     /// Evaluates an XPath 1.0 expression to elements, texts, attribute values or one computed value. An
     /// invalid expression matches nothing, and fails the page once the module returns.
-    ///
-    /// Complexity: a copy of the tree, the first time.
     public func xpath(_ expression: String) -> HTMLSelection {
         xpath(expression, from: HTMLNode(document: self, number: 0))
     }
@@ -131,15 +129,13 @@ extension HTMLDocument {
         guard node.value == nil, node.computed == nil else {
             return HTMLSelection(selector: text, nodes: [], faults: faults)
         }
-        do throws(ExtractionError) {
-            let found = try xpathTree.withLock { tree throws(ExtractionError) in
-                let known = tree ?? XPathTree(self)
-                tree = known
-                return try known.evaluate(expression, from: node, wantsFirst: wantsFirst)
-            }
-            return HTMLSelection(selector: text, nodes: found, faults: faults)
+        do {
+            let matches = try search(
+                wantsFirst ? expression.programForFirst : expression.program, from: node.number)
+            return HTMLSelection(
+                selector: text, nodes: matches.map { HTMLNode($0, in: self) }, faults: faults)
         } catch {
-            return HTMLSelection(text, error, faults)
+            return HTMLSelection(text, ExtractionError(error, in: text), faults)
         }
     }
 }

@@ -1,5 +1,4 @@
-// An XPath expression whose syntax has been validated.
-internal import CMocraXML
+internal import MocraXPath
 
 /// An XPath 1.0 expression: `//li[@class='next']/a/@href`.
 ///
@@ -7,19 +6,11 @@ internal import CMocraXML
 /// case, the document's prefixes can be used, and a name without a prefix also matches in the default
 /// namespace.
 public struct XPathExpression: Sendable, CustomStringConvertible {
-    struct Source: Hashable {
-        var text: String
-        var namespaces: [String: String]
-    }
-
     /// As it was written.
     public let description: String
-    let source: Source
-    let names: XPathNames
-    /// Whether the result is the same from every node.
-    let isAbsolute: Bool
-
-    private static let bytesMax = 1 << 14
+    let program: XPathProgram
+    /// The same expression, which stops early because only its first result is needed.
+    let programForFirst: XPathProgram
 
     /// Errors: `ExtractionError.selector`, with the position.
     public init(_ text: String) throws(ExtractionError) { try self.init(text, namespaces: [:]) }
@@ -29,16 +20,16 @@ public struct XPathExpression: Sendable, CustomStringConvertible {
     /// Errors: `ExtractionError.selector`, with the position.
     public init(_ text: String, namespaces: [String: String]) throws(ExtractionError) {
         description = text
-        source = Source(text: text, namespaces: namespaces)
-        guard text.utf8.count <= Self.bytesMax else {
-            throw .selector(text, offset: Self.bytesMax, reason: "the expression is too long")
+        do {
+            program = try XPathProgram(text, namespaces: namespaces)
+            programForFirst = try XPathProgram(text, namespaces: namespaces, wantsFirst: true)
+        } catch {
+            throw ExtractionError(error, in: text)
         }
-        // Threads cannot share a compiled expression, so this only validates it. Each page compiles it again.
-        let status = unsafe mocra_xml_check(text)
-        if let error = unsafe ExtractionError(status, in: text) { throw error }
-        isAbsolute = unsafe status.is_absolute
-        names = try XPathNames(text)
     }
+
+    /// Whether the result is the same from every node.
+    var isAbsolute: Bool { program.isAbsolute }
 
     private static let cache = ExpressionCache<XPathExpression>()
 
@@ -48,16 +39,25 @@ public struct XPathExpression: Sendable, CustomStringConvertible {
 }
 
 extension ExtractionError {
-    /// Nil for success.
-    init?(_ status: mocra_xml_status, in expression: String) {
-        guard let message = unsafe status.error else { return nil }
-        let (reason, bytes, isTooCostly) = unsafe (
-            String(cString: message), status.offset, status.is_too_costly
-        )
-        // Errors report offsets in characters, not bytes.
-        let offset = String(decoding: expression.utf8.prefix(bytes), as: UTF8.self).count
-        self =
-            isTooCostly
-            ? .tooCostly(selector: expression) : .selector(expression, offset: offset, reason: reason)
+    init(_ error: XPathError, in expression: String) {
+        switch error {
+        case .tooCostly: self = .tooCostly(selector: expression)
+        case .invalid(let bytes, let reason):
+            // Errors report offsets in characters, not bytes.
+            let offset = String(decoding: expression.utf8.prefix(bytes), as: UTF8.self).count
+            self = .selector(expression, offset: offset, reason: reason)
+        }
+    }
+}
+
+extension HTMLNode {
+    init(_ match: XPathDocument.Match, in document: HTMLDocument) {
+        switch match {
+        case .node(let number): self.init(document: document, number: number)
+        case .attribute(let number, let value): self.init(document: document, number: number, value: value)
+        case .string(let text, let origin):
+            self.init(document: document, number: 0, computed: text, computedFrom: origin)
+        case .number(let text): self.init(document: document, number: 0, computed: text, isNumber: true)
+        }
     }
 }

@@ -26,7 +26,7 @@ import Testing
     struct Findings: Sendable {
         var found = 0
         var differences: [String] = []
-        /// Queries that libxml2 aborted, which cannot be compared.
+        /// Queries that reached the limit on steps, which cannot be compared.
         var undecided: [String] = []
     }
 

@@ -30,7 +30,9 @@ import Testing
             ("//p/text()", ["x", "y", "z"]), ("//p/@title", [""]), ("/html/body/ul/@id", ["list"]),
             ("//none", []),
             ("//a[@href='/2']/ancestor::ul/@id", ["list"]), ("//td/following-sibling::td", ["2"]),
-            ("normalize-space(//li[2])", ["Two <new>"]),
+            ("normalize-space(//li[2])", ["Two <new>"]), ("//LI", []), ("count(//li[2]/a/@*)", ["1"]),
+            ("name(//table/*)", ["tbody"]), ("0.1 + 0.2", ["0.3"]), ("1e3 * 1e9", ["1e+12"]),
+            ("number('-') + 1", ["1"]), ("round(-0.5) = 0", ["true"]), ("//comment()", []),
         ])
     func finds(_ expression: String, _ expected: [String]) throws {
         let document = try document()
@@ -62,7 +64,8 @@ import Testing
             ("//li[", 5, "invalid"), ("//li/@", 6, ""), ("//é[@class=]", 11, "invalid expression"),
             ("//a[lenght(.)]", 4, "unknown function lenght"),
             ("//a[$x]", 4, "variables"), ("//a[re:test(.)]", 4, "unknown function re:test"), ("", 0, ""),
-            ("//a[contains(.)]", 4, ""),
+            ("//a[contains(.)]", 4, "contains() takes 2 arguments"), ("//a[.='x]", 9, "unterminated string"),
+            ("//a[1", 5, "invalid predicate"), ("//a[lenght(.)", 13, "invalid predicate"), ("//a b", 4, ""),
         ])
     func refuses(_ expression: String, _ offset: Int, _ reason: String) throws {
         let refusal = refusal { _ = try XPathExpression(expression) }
@@ -71,26 +74,58 @@ import Testing
             "\(String(describing: refusal))")
     }
 
-    /// The worst-case page for an expression: many siblings, attributes, reopened tags or text nodes.
-    private static func costlyPage(for expression: String) -> String {
-        switch expression {
-        case "//b":
-            "<p><b" + (0..<20_000).map { " a\($0)" }.joined() + ">" + String(repeating: "<p>x", count: 50_000)
-        case "//@*": "<p " + (0..<200_000).map { "a\($0) " }.joined() + ">"
-        case "//text()": String(repeating: "x<!---->", count: 200_000)
-        default: String(repeating: "<a>x</a>", count: 100_000)
-        }
+    @Test(
+        "an operand of the wrong type fails the page", arguments: ["count(1)", "'a'/b", "//a | 1", "(1)[1]"])
+    func wrongType(_ expression: String) throws {
+        let document = try document()
+        #expect(document.xpath(expression).isEmpty)
+        #expect(
+            document.fault == .selector(expression, offset: 0, reason: "invalid type of operand or argument"))
     }
 
     @Test(
-        "an XPath search on a pathological page still terminates",
-        .timeLimit(.minutes(5)),
-        arguments: TestSize.first(
-            2, of: ["//a[count(preceding::a) = 1]", "//@*", "//a[following::a = 'y']", "//b", "//text()"]))
+        "deep nesting is evaluated up to a limit, and refused beyond it",
+        arguments: [
+            ("(", "1", ")"), ("not(", "1", ")"), ("/*[", "1", "]"), ("1+", "1", ""), ("-(", "1", ")"),
+        ])
+    func nesting(_ opening: String, _ core: String, _ closing: String) throws {
+        let nested = { String(repeating: opening, count: $0) + core + String(repeating: closing, count: $0) }
+        #expect(try document().xpath(nested(250)).count == 1)
+        #expect(
+            refusal { _ = try XPathExpression(nested(3_000)) }?.reason
+                == "the expression is nested too deeply")
+    }
+
+    @Test("long lists of alternatives and steps are no nesting", arguments: ["0 or ", "//b|", "*/../"])
+    func longLists(_ piece: String) throws {
+        #expect(try document().xpath(String(repeating: piece, count: 3_000) + "html").count == 1)
+    }
+
+    @Test(
+        "an XPath search that is quadratic in the page ends at the limit", .timeLimit(.minutes(5)),
+        arguments: [
+            "//a[count(preceding::a) = 1]", "//a[following::a = 'y']", "//a[contains(concat(., /), 'y')]",
+        ])
     func aPageCannotMakeASearchTakeForever(_ expression: String) throws {
-        let document = try document(Self.costlyPage(for: expression))
+        let document = try document(String(repeating: "<a>x</a>", count: 100_000))
         #expect(document.xpath(expression).isEmpty)
         #expect(document.fault == .tooCostly(selector: expression))
+    }
+
+    @Test("very many attributes or adjacent texts are within the limits")
+    func wideNodes() throws {
+        let tag = "<p " + (0..<50_000).map { "a\($0 % 40_000) " }.joined() + ">"
+        #expect(try document(tag).xpath("count(//@*)").texts == ["40000"])
+        let texts = String(repeating: "x<!---->", count: 50_000)
+        #expect(try document(texts).xpath("count(//text())").texts == ["50000"])
+    }
+
+    @Test("attributes that reopened elements repeat cannot fill the memory", .timeLimit(.minutes(5)))
+    func repeatedAttributes() throws {
+        let tag = "<p><b" + (0..<20_000).map { " a\($0)" }.joined() + ">"
+        let document = try document(tag + String(repeating: "<p>x", count: 50_000))
+        #expect(document.xpath("//@*").isEmpty)
+        #expect(document.fault == .tooCostly(selector: "//@*"))
     }
 
     @Test("XPath and CSS find as many elements in malformed HTML truncated at any byte")

@@ -30,6 +30,9 @@ struct PageLanguageTests {
                 "de", "<p>0.125<p>19.99<p>$1,299", "css = 'p', type = 'list', of = 'float'",
                 "[0.125,19.99,1299]"
             ),
+            ("de", "<p> 1.299", "xpath = 'normalize-space(//p[@a = /b or 1])', type = 'float'", "1299"),
+            ("de", "<p>1,299", #"xpath = 'translate(//p, ",", ".")', type = 'float'"#, "1.299"),
+            ("de", "<p title=1.299>x", "xpath = 'string(//p[. != 0]/@title)', type = 'float'", "1.299"),
             ("de", "<p>1,234", "css = 'p', type = 'int'", "1234"),
             ("de", "<p>12/25/24", "css = 'p', type = 'time'", #""2024-12-25T00:00:00.000Z""#),
             ("de", "<p title=1.299>", "css = 'p::attr(title)', type = 'float'", "1.299"),
@@ -76,7 +79,10 @@ struct PageLanguageTests {
 
     @Test(
         "split digits are not joined for an integer or in a chain",
-        arguments: ["css = 'p', type = 'int'", "css = 'p >> regex:[0-9]+', type = 'float'"])
+        arguments: [
+            "css = 'p', type = 'int'", "xpath = 'string(//p)', type = 'float'",
+            "css = 'p >> regex:[0-9]+', type = 'float'",
+        ])
     func splitDigitsElsewhere(_ field: String) async throws {
         #expect(try await value(field, "<p>$19<sup>99</sup>") == "null")
     }
