@@ -120,7 +120,6 @@ let package = Package(
         systemLibrary("CXXHash", pkgConfig: "libxxhash", apt: "libxxhash-dev"),
         systemLibrary("CPSL", pkgConfig: "libpsl", apt: "libpsl-dev"),
         systemLibrary("CPCRE2", pkgConfig: "libpcre2-8", apt: "libpcre2-dev"),
-        systemLibrary("CLibXML2", pkgConfig: "libxml-2.0", apt: "libxml2-dev"),
         systemLibrary("CLibPQ", pkgConfig: nil, apt: "libpq-dev"),
         systemLibrary("CLibArchive", pkgConfig: "libarchive", apt: "libarchive-dev"),
         systemLibrary("CRdKafka", pkgConfig: "rdkafka", apt: "librdkafka-dev"),
@@ -219,10 +218,6 @@ let package = Package(
         // Linux calls that Swift's Glibc module lacks: unnamed files, extended attributes, process limits.
         .target(name: "CMocraOS", cSettings: cSettings),
 
-        // libxml2's XPath behind a header that does not include libxml2's: those pull in the system's ICU,
-        // which clashes with Foundation's.
-        .target(name: "CMocraXML", dependencies: ["CLibXML2"], cSettings: hotCSettings),
-
         // toml++ behind plain C: it alone says where each key of a TOML file stands.
         .target(name: "CTOML", cSettings: cSettings),
         // cctz behind plain C: it reads the system's time zones, where Foundation has ICU's own copy.
@@ -243,7 +238,7 @@ let package = Package(
             name: "MocraExtraction",
             dependencies: [
                 "MocraSupport", "CMocraHTML", "CMocraJSON", "CMocraContent", "MocraContent", "CMocraOS",
-                "CMocraXML",
+
                 "CPCRE2", "MocraJSON", "MocraXPath",
                 .product(name: "RawStructuredFieldValues", package: "swift-http-structured-headers"),
             ],

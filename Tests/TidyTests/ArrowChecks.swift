@@ -55,7 +55,7 @@ enum ArrowChecks {
             only: [
                 "Sources/MocraContent", "Tests/Fuzz", "Sources/MocraExtraction", "Tests/CMocraHTMLTests",
                 "Tests/CMocraContentTests",
-                "Tests/MocraExtractionTests",
+                "Tests/MocraExtractionTests", "Sources/MocraXPath",
             ]),
         ImportRule(
             module: "CMocraContent", within: ["Sources", "Tests"], only: ["Sources/MocraContent"]),
@@ -74,8 +74,7 @@ enum ArrowChecks {
         ImportRule(
             module: "CPCRE2", within: ["Sources", "Tests"], only: ["Sources/MocraExtraction"]),
         ImportRule(
-            module: "CMocraXML", within: ["Sources", "Tests"], only: ["Sources/MocraExtraction"]),
-        ImportRule(module: "CLibXML2", within: ["Sources", "Tests"], only: []),
+            module: "MocraXPath", within: ["Sources", "Tests"], only: ["Sources/MocraExtraction"]),
         ImportRule(module: "CRocksDB", within: ["Sources", "Tests"], only: ["Sources/MocraStore"]),
         ImportRule(
             module: "CLibPQ", within: ["Sources", "Tests"], only: ["Sources/MocraSinks/Postgres"]),
@@ -216,10 +215,7 @@ enum ArrowChecks {
         ("xxhash", ["Sources/System/CXXHash/shim.h"]),
         ("libpsl", ["Sources/System/CPSL/shim.h"]),
         ("pcre2", ["Sources/System/CPCRE2/shim.h"]),
-        (
-            "libxml/",
-            ["Sources/CMocraXML/xpath.c", "Sources/CMocraXML/expression.h", "perf/peers/libxml_links.c"]
-        ),
+        ("libxml/", ["perf/peers/libxml_links.c"]),
         ("libpq", ["Sources/System/CLibPQ/shim.h"]),
         ("archive", ["Sources/System/CLibArchive/shim.h"]),
     ]
