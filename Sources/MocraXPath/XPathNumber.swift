@@ -44,9 +44,7 @@ enum XPathNumber {
         while at < text.count, text[at].isSpace { at += 1 }
         let isNegative = at < text.count && text[at] == UInt8(ascii: "-")
         if isNegative { at += 1 }
-        // A dash alone counts as 0, so that sum() can add up a column in which it marks empty cells.
-        let dash: (Double, Int)? = isNegative ? (0, 0) : nil
-        guard let (number, length) = unsigned(text.extracting(droppingFirst: at)) ?? dash else { return .nan }
+        guard let (number, length) = unsigned(text.extracting(droppingFirst: at)) else { return .nan }
         at += length
         while at < text.count, text[at].isSpace { at += 1 }
         return at < text.count ? .nan : isNegative ? -number : number

@@ -32,7 +32,7 @@ import Testing
             ("//a[@href='/2']/ancestor::ul/@id", ["list"]), ("//td/following-sibling::td", ["2"]),
             ("normalize-space(//li[2])", ["Two <new>"]), ("//LI", []), ("count(//li[2]/a/@*)", ["1"]),
             ("name(//table/*)", ["tbody"]), ("0.1 + 0.2", ["0.3"]), ("1e3 * 1e9", ["1e+12"]),
-            ("number('-') + 1", ["1"]), ("round(-0.5) = 0", ["true"]), ("//comment()", []),
+            ("number('-')", ["NaN"]), ("round(-0.5) = 0", ["true"]), ("//comment()", []),
         ])
     func finds(_ expression: String, _ expected: [String]) throws {
         let document = try document()
