@@ -5,34 +5,18 @@ import Foundation
 #endif
 
 extension Date {
-    /// The Unix time of 2001-01-01, from which `Date` counts.
-    private static var referenceSeconds: Int64 { 978_307_200 }
-
     /// Reads a timestamp, a number of seconds since 1970, or an RFC 3339 string.
     @_lifetime(reader: copy reader)
     init(reading reader: inout MessagePackReader, allowsNumbers: Bool) throws {
-        switch try reader.peek() {
-        case .integer, .float:
-            guard allowsNumbers else {
-                throw MessagePackValueError("the date is a number, and readsDatesFromNumbers is off")
-            }
-            let seconds = try reader.readDouble()
-            guard seconds.isFinite else { throw MessagePackValueError("the date is not finite") }
-            self.init(timeIntervalSince1970: seconds)
-        case .string:
-            guard let moment = MessagePackTimestamp(rfc3339: try reader.readString()) else {
-                throw MessagePackValueError("the string is not an RFC 3339 date with a time zone")
-            }
-            self.init(moment)
-        default:
-            self.init(try reader.readTimestamp())
+        guard try reader.peek() == .string else {
+            let seconds = try reader.readSecondsSince2001(allowsNumbers: allowsNumbers)
+            self.init(timeIntervalSinceReferenceDate: seconds)
+            return
         }
-    }
-
-    private init(_ moment: MessagePackTimestamp) {
-        // Subtracting before adding the fraction keeps all of the `Double`'s precision.
-        let seconds = Double(moment.seconds) - Double(Self.referenceSeconds)
-        self.init(timeIntervalSinceReferenceDate: seconds + Double(moment.nanoseconds) / 1e9)
+        guard let moment = MessagePackTimestamp(rfc3339: try reader.readString()) else {
+            throw MessagePackValueError("the string is not an RFC 3339 date with a time zone")
+        }
+        self.init(timeIntervalSinceReferenceDate: moment.secondsSince2001)
     }
 
     func rfc3339() throws(MessagePackValueError) -> String {
@@ -46,24 +30,8 @@ extension Date {
         return "\(whole.dropLast()).\(String(moment.nanoseconds + 1_000_000_000).dropFirst())Z"
     }
 
-    /// The roundest timestamp that reads back as this date, or else the nearest one.
-    ///
-    /// The `Double` for x.123 s may be 122,999,907 ns, which Python's `datetime` would cut to x.122999.
     func timestamp() throws(MessagePackValueError) -> MessagePackTimestamp {
-        let interval = timeIntervalSinceReferenceDate
-        guard interval.magnitude < 9e18 else {
-            throw MessagePackValueError("the date is outside the range of a timestamp")
-        }
-        let whole = interval.rounded(.down)
-        func rounded(toNs step: Double) -> MessagePackTimestamp {
-            let nanoseconds = Int64(((interval - whole) * 1e9 / step).rounded() * step)
-            return MessagePackTimestamp(
-                seconds: Int64(whole) + Self.referenceSeconds + nanoseconds / 1_000_000_000,
-                nanoseconds: UInt32(nanoseconds % 1_000_000_000))
-        }
-        let (milliseconds, microseconds) = (rounded(toNs: 1e6), rounded(toNs: 1e3))
-        if Date(milliseconds) == self { return milliseconds }
-        return Date(microseconds) == self ? microseconds : rounded(toNs: 1)
+        try MessagePackTimestamp(secondsSince2001: timeIntervalSinceReferenceDate)
     }
 }
 

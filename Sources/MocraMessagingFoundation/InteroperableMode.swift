@@ -21,7 +21,7 @@ extension MessagePackMode {
 
     /// The interoperable mode, with a choice of how to write a `UUID`.
     public static func interoperable(uuids: UUIDForm) -> MessagePackMode {
-        MessagePackMode(foreignTypes: FoundationTypes(uuids: uuids))
+        MessagePackMode(adapter: FoundationTypes(uuids: uuids))
     }
 
     /// The interoperable mode with the default forms of Rust's serde.
@@ -29,7 +29,7 @@ extension MessagePackMode {
     /// `Date` is RFC 3339 text as in chrono, `UUID` a binary, and `Duration` seconds and nanoseconds. `Data`
     /// and `[UInt8]` are arrays of numbers, and every dictionary is a map.
     public static var serde: MessagePackMode {
-        MessagePackMode(foreignTypes: FoundationTypes(uuids: .binary, isSerde: true), isSerde: true)
+        MessagePackMode(adapter: FoundationTypes(uuids: .binary, isSerde: true), isSerde: true)
     }
 }
 

@@ -199,6 +199,7 @@ struct ClientResponseTests {
         for row in rows {
             let response = try await client.get(origin.url())
             #expect((try? response.decodedText()) == row.text, "\(row.charset)")
+            #expect(response.text == row.text ?? "a", "\(row.charset)")
         }
     }
 }

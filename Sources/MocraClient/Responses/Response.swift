@@ -71,9 +71,6 @@ extension FetchClient {
                 + [HeaderField("Content-Length", String(body.count))]
         }
 
-        /// The body as UTF-8, repaired with U+FFFD where it is not.
-        public var text: String { String(decoding: body, as: UTF8.self) }
-
         /// Returns this response if its status is 2xx.
         @discardableResult
         public func requireSuccess() throws(FetchStatusError) -> Response {

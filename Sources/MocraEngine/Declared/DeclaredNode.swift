@@ -433,16 +433,16 @@ extension DeclaredNode {
             takes: { joined == nil ? $0 is DeclaredInput : $0 is Joined<DeclaredInput> },
             encode: { input in
                 switch input {
-                case let input as DeclaredInput: try MessagePackEncoder().encode(input)
-                case let input as Joined<DeclaredInput>: try MessagePackEncoder().encode(input)
+                case let input as DeclaredInput: try MessagePackEncoder(.standard).encode(input)
+                case let input as Joined<DeclaredInput>: try MessagePackEncoder(.standard).encode(input)
                 default: throw Self.wrongInput(input)
                 }
             },
             decode: { bytes in
                 guard joined != nil else {
-                    return try MessagePackDecoder().decode(DeclaredInput.self, from: bytes)
+                    return try MessagePackDecoder(.standard).decode(DeclaredInput.self, from: bytes)
                 }
-                return try MessagePackDecoder().decode(Joined<DeclaredInput>.self, from: bytes)
+                return try MessagePackDecoder(.standard).decode(Joined<DeclaredInput>.self, from: bytes)
             },
             generate: { input, _ in
                 switch input {

@@ -45,8 +45,8 @@ struct ErasedNode: Sendable {
         itemKey = N.itemKey
         join = (N.self as? any JoiningNode.Type).map { JoinForm($0) }
         takes = { $0 is N.Input }
-        encode = { input in try MessagePackEncoder().encode(try Self.input(input, of: N.self)) }
-        decode = { bytes in try MessagePackDecoder().decode(N.Input.self, from: bytes) }
+        encode = { input in try MessagePackEncoder(.standard).encode(try Self.input(input, of: N.self)) }
+        decode = { bytes in try MessagePackDecoder(.standard).decode(N.Input.self, from: bytes) }
         decodeJSON = { json in try json.decode(N.Input.self) }
         generate = { input, context in
             try await node.generate(try Self.input(input, of: N.self), context)
@@ -138,7 +138,7 @@ struct JoinForm: Sendable {
     init<Part: Codable & Sendable>(rule: JoinRule, _ part: Part.Type) {
         self.rule = rule
         takes = { $0 is Part }
-        encode = { part in try (part as? Part).map { try MessagePackEncoder().encode($0) } }
+        encode = { part in try (part as? Part).map { try MessagePackEncoder(.standard).encode($0) } }
     }
 }
 

@@ -12,7 +12,7 @@ public struct MessagePackDecoder: Sendable {
     public var userInfo: [CodingUserInfoKey: any Sendable] = [:]
     /// Whether a struct may also be an array of its fields, in the order of its `CodingKeys`.
     ///
-    /// Missing elements count as absent. The default is true, except in the standard mode.
+    /// Missing elements count as absent. The default is true only in the interoperable and serde modes.
     public var readsStructsFromArrays: Bool
     /// Whether a struct's array may have more elements than the struct has fields.
     ///
@@ -20,14 +20,15 @@ public struct MessagePackDecoder: Sendable {
     public var skipsExtraElements = true
     /// Whether a field's position in an array is the integer of its `CodingKey`, if it has one.
     public var usesFieldNumbers = false
-    /// Whether a number may stand for a `Date`, although it does not name its epoch or unit. The standard
-    /// mode has no other form, and ignores this. The default is true, except in the serde mode.
+    /// Whether a number may stand for a `Date`, as seconds since 1970. The standard mode has only its own
+    /// number, and ignores this. The default is true only in the interoperable mode.
     public var readsDatesFromNumbers: Bool
     /// Whether a type may read a lone `Double`, or what may be Rust's duration, without storing it. It may be
     /// calling `Date(from:)` or `Duration(from:)`, which would misread the value.
     ///
-    /// If false, `Date(from:)` also refuses a number. The standard mode ignores this.
-    public var allowsOpaqueWrappers = true
+    /// If false, `Date(from:)` also refuses a number. The standard mode ignores this. The default is
+    /// false in the interoperable and serde modes.
+    public var allowsOpaqueWrappers: Bool
     /// Whether `[UInt8]`, `Data` and other sequences of bytes accept any string, even one that is not UTF-8.
     ///
     /// A `MessagePackValue` then holds a string that is not UTF-8 as `binary`. `String` still refuses it.
@@ -35,9 +36,10 @@ public struct MessagePackDecoder: Sendable {
 
     let mode: MessagePackMode
 
-    /// Creates a decoder in the standard mode. The default limits are those of a reader.
+    /// Creates a decoder without a mode, which reads a `Date` only from a timestamp. The default limits are
+    /// those of a reader.
     public init(limits: MessagePackLimits = MessagePackLimits()) {
-        self.init(.standard, limits: limits)
+        self.init(.unnamed, limits: limits)
     }
 
     /// Creates a decoder in the given mode.
@@ -45,7 +47,8 @@ public struct MessagePackDecoder: Sendable {
         self.mode = mode
         self.limits = limits
         readsStructsFromArrays = mode.isInteroperable
-        readsDatesFromNumbers = !mode.isSerde
+        readsDatesFromNumbers = mode.isInteroperable && !mode.isSerde
+        allowsOpaqueWrappers = !mode.isInteroperable
     }
 
     /// Decodes the single value in `input`. Trailing bytes are an error.

@@ -5,8 +5,8 @@
 /// `MessagePackTimestamp` a timestamp, and a 128-bit integer a binary of 16 big-endian bytes. A key that is
 /// encoded twice is written twice, which the decoder rejects.
 ///
-/// In the standard mode, Foundation's `Data` becomes an array of numbers, and `Date` the seconds since 2001.
-/// To exchange these with other languages, use the interoperable mode of `MocraMessagingFoundation`.
+/// Without a mode, Foundation's `Date` becomes a timestamp. `Data`, `URL` and `Decimal` keep Swift's forms:
+/// to exchange these with other languages, use the interoperable mode of `MocraMessagingFoundation`.
 ///
 /// On hot paths, conform to `MessagePackCodable`.
 public struct MessagePackEncoder: Sendable {
@@ -31,19 +31,21 @@ public struct MessagePackEncoder: Sendable {
     /// does. The number may be a `Date`, as seconds since 2001.
     ///
     /// In the serde mode this also covers a `Duration`'s two integers. The standard mode ignores it.
-    public var allowsOpaqueWrappers = true
+    /// The default is false in the interoperable and serde modes.
+    public var allowsOpaqueWrappers: Bool
 
     let mode: MessagePackMode
 
-    /// Creates an encoder in the standard mode.
+    /// Creates an encoder without a mode, which writes a `Date` as a timestamp.
     public init() {
-        mode = .standard
+        self.init(.unnamed)
     }
 
     /// Creates an encoder in the given mode.
     public init(_ mode: MessagePackMode) {
         self.mode = mode
         writesDictionariesAsMaps = mode.isSerde
+        allowsOpaqueWrappers = !mode.isInteroperable
     }
 
     /// Encodes `value` as MessagePack.

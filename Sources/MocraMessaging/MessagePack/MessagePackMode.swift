@@ -1,23 +1,45 @@
 /// The conventions by which `Codable` values map to MessagePack.
 ///
-/// Use the same mode to encode and to decode. `MocraMessagingFoundation` adds `interoperable`, for exchanging
-/// data with other languages.
+/// Use the same mode to encode and to decode. Without one, a `Date` is the format's timestamp, and all else
+/// is as in `standard`. `MocraMessagingFoundation` adds `interoperable`, for exchanging data with other
+/// languages.
 public struct MessagePackMode: Sendable {
     /// Foundation's types use their own `Codable` conformances, which only Swift programs understand.
-    public static var standard: MessagePackMode { MessagePackMode(foreignTypes: nil) }
+    public static var standard: MessagePackMode { MessagePackMode(adapter: nil) }
 
-    let foreignTypes: (any MessagePackForeignTypes)?
+    /// The mode of an encoder or decoder that was given none.
+    static var unnamed: MessagePackMode {
+        var mode = standard
+        mode.dateType = TimestampDates.dateType
+        return mode
+    }
+
+    static var numberAdvice: String {
+        "the date is a number, which does not name its epoch: use the mode .standard for seconds since 2001,"
+            + " or .interoperable with readsDatesFromNumbers for seconds since 1970"
+    }
+
+    private let adapter: (any MessagePackForeignTypes)?
+    /// In the unnamed mode, `Date`. It is kept here so that other types cost one comparison.
+    private var dateType: Any.Type?
     /// Whether bytes, durations and dictionaries take the forms of Rust's serde.
     let isSerde: Bool
 
-    var isInteroperable: Bool { foreignTypes != nil }
-
-    package init(foreignTypes: (any MessagePackForeignTypes)?, isSerde: Bool = false) {
-        self.foreignTypes = foreignTypes
+    package init(adapter: (any MessagePackForeignTypes)?, isSerde: Bool = false) {
+        self.adapter = adapter
         self.isSerde = isSerde
     }
 
+    var isInteroperable: Bool { adapter != nil }
+    /// Whether a `Date` has another form than its own conformance gives it.
+    var convertsDates: Bool { isInteroperable || dateType != nil }
+    var foreignTypes: (any MessagePackForeignTypes)? { dateType == nil ? adapter : TimestampDates.shared }
+
+    @inline(__always)
+    func isForeign(_ type: Any.Type) -> Bool { type == dateType || adapter?.handles(type) == true }
+
     func foreignScalar<Value>(for value: Value) throws -> MessagePackScalar? {
+        guard isInteroperable || Value.self == dateType else { return nil }
         do {
             return try foreignTypes?.scalar(for: value)
         } catch {

@@ -47,7 +47,7 @@ extension MessagePackReader {
         try descend()
         defer { depth -= 1 }
         let settings = settings
-        if settings.mode.foreignTypes?.handles(type) == true, let value = try readForeign(type, settings) {
+        if settings.mode.isForeign(type), let value = try readForeign(type, settings) {
             return value
         }
         let start = position

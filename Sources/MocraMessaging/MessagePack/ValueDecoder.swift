@@ -93,7 +93,7 @@ final class ValueDecoder: Decoder {
     func decode<Value: Decodable>(
         _ type: Value.Type, at index: Int, _ key: @autoclosure () -> (any CodingKey)?
     ) throws -> Value {
-        if source.settings.mode.foreignTypes?.handles(type) == true {
+        if source.settings.mode.isForeign(type) {
             return try decodeForeign(type, at: index, key())
         }
         guard let direct = DirectTypes.find(type) else { return try make(type, at: index, key()) }
@@ -108,7 +108,7 @@ final class ValueDecoder: Decoder {
     /// Decodes this value, whose type is known not to be `MessagePackCodable`.
     @inline(__always)
     func decodeIndirect<Value: Decodable>(_ type: Value.Type) throws -> Value {
-        try source.settings.mode.foreignTypes?.handles(type) == true
+        try source.settings.mode.isForeign(type)
             ? decodeForeign(type, at: index, nil) : make(type)
     }
 
@@ -280,8 +280,8 @@ final class ValueDecoder: Decoder {
             let duration = try? source.input.read(Duration.self, at: &offset, depth: depth) as Duration
         else { return nil }
         note(.duration(duration))
-        let array = try MessagePackEncoder().encode(duration)
-        let input = DecodingInput(bytes: array, settings: MessagePackDecoder())
+        let array = try MessagePackEncoder(.standard).encode(duration)
+        let input = DecodingInput(bytes: array, settings: MessagePackDecoder(.standard))
         let decoder = ValueDecoder(try DecodingSource(input, array.indices), index: 0, depth: 0)
         decoder.parent = self
         return try decoder.unkeyedContainer()

@@ -142,7 +142,7 @@ final class ValueEncoder: Encoder {
     func noteOnly(_ number: Double) {
         if valueType != nil {
             onlyNumber = number
-        } else if buffer.settings.mode.isInteroperable {
+        } else if buffer.settings.mode.convertsDates {
             note(.number(number))
         }
     }
@@ -194,7 +194,7 @@ final class ValueEncoder: Encoder {
     /// A wrapper that calls `Date.encode(to:)` itself shows the encoder only the seconds since 2001.
     @inline(never)
     private func replaceWrappedDate<Value>(in value: Value, seconds: Double) throws {
-        guard buffer.settings.mode.isInteroperable, numberType != Value.self else { return }
+        guard buffer.settings.mode.convertsDates, numberType != Value.self else { return }
         wrapped.append((head, .number(seconds)))
         let isNumber = try !replaceWrapped(in: value)
         if isNumber, buffer.settings.allowsOpaqueWrappers, _isPOD(Value.self), MemoryLayout<Value>.size <= 8 {
@@ -244,7 +244,7 @@ final class ValueEncoder: Encoder {
 
     @inline(__always)
     private func putForeign<Value>(_ value: Value) throws -> Bool {
-        guard buffer.settings.mode.foreignTypes?.handles(Value.self) == true else { return false }
+        guard buffer.settings.mode.isForeign(Value.self) else { return false }
         switch try buffer.settings.mode.foreignScalar(for: value) {
         case .string(let text): put(text)
         case .timestamp(let moment): buffer.put(in: head) { $0.write(moment) }

@@ -36,7 +36,7 @@ struct WrapperCheck {
                 }
                 isFinal = false
             case .unchanged(.number(let seconds)) where contents.dates[seconds] != nil:
-                throw refusal("the date is a number, which does not name its epoch")
+                throw refusal(MessagePackMode.numberAdvice)
             case .unchanged(.halves(let high, let low))
             where contents.durations.contains(Duration(high: high, low: low)):
                 guard settings.mode.isSerde else { throw refusal(Duration.serdeAdvice) }

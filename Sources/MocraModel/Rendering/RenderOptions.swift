@@ -49,14 +49,14 @@ extension RenderOptions {
     /// Decodes the stored form that the `text` property produces. Returns nil for any other string.
     init?(text: String) {
         guard let bytes = Base64.decode(text),
-            let options = try? MessagePackDecoder().decode(Self.self, from: bytes)
+            let options = try? MessagePackDecoder(.standard).decode(Self.self, from: bytes)
         else { return nil }
         self = options
     }
 
     var text: String {
         // Encoding strings, numbers and arrays cannot fail.
-        Base64.encode((try? MessagePackEncoder().encode(self)) ?? [])
+        Base64.encode((try? MessagePackEncoder(.standard).encode(self)) ?? [])
     }
 
     /// A hash of the actions, so that requests for one URL with different actions are not duplicates. Nil

@@ -46,13 +46,14 @@ package struct RobotsHandover: Sendable {
                 crawlDelayMs: entry.rules.crawlDelay?.millisecondsRoundedUp, sitemaps: entry.rules.sitemaps)
         }
         // If encoding fails, the successor fetches the files itself.
-        return try? MessagePackEncoder().encode(Content(userAgent: client.scope.userAgent, origins: origins))
+        return try? MessagePackEncoder(.standard).encode(
+            Content(userAgent: client.scope.userAgent, origins: origins))
     }
 
     /// Nil for bytes that `export` did not write.
     package init?(_ bytes: [UInt8], requestedAt: LoopInstant) {
         // If decoding fails, this node fetches the files itself.
-        guard let content = try? MessagePackDecoder().decode(Content.self, from: bytes),
+        guard let content = try? MessagePackDecoder(.standard).decode(Content.self, from: bytes),
             content.origins.allSatisfy(\.isValid)
         else { return nil }
         (self.content, self.requestedAt) = (content, requestedAt)
