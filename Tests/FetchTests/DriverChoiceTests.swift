@@ -16,6 +16,9 @@ struct DriverChoiceTests {
         await #expect(processExitsWith: .success) {
             try await DriverChoiceTests.fetchRefused(ENOSYS, "Linux 5.15")
         }
+        await #expect(processExitsWith: .success) {
+            try await DriverChoiceTests.fetchRefused(EPERM, "seccomp profile", allowsSetup: true)
+        }
     }
 
     @Test("the fetcher uses epoll when the environment disables io_uring")
@@ -26,9 +29,9 @@ struct DriverChoiceTests {
         }
     }
 
-    static func fetchRefused(_ error: Int32, _ reason: String) async throws {
+    static func fetchRefused(_ error: Int32, _ reason: String, allowsSetup: Bool = false) async throws {
         unsafe unsetenv("MOCRA_RING_DISABLE")
-        try #require(mocra_refuse_ring(error) == 0)
+        try #require(mocra_refuse_ring(error, allowsSetup) == 0)
         try await fetch(reason: reason)
     }
 

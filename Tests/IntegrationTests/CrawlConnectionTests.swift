@@ -34,6 +34,24 @@ struct CrawlConnectionTests {
         #expect(other.requests.isEmpty)
     }
 
+    @Test(
+        "a search domain that does not respond does not end the lookup",
+        arguments: ["silent.test svc.test", "a.silent.test b.silent.test c.silent.test"])
+    func silentDomain(domains: String) async throws {
+        let dns = try ScriptedDNS { question in
+            question.name.hasSuffix(".silent.test") ? .silence : .addresses(["127.0.0.1"])
+        }
+        let origin = try ScriptedOrigin { _ in .html("found") }
+        let result = try await Mocra.run(
+            [
+                "crawl", "http://wiki.team:\(origin.port)/", "--allow-private", "--no-state", "--delay", "0",
+                "--set", "download_config.dns_servers=\(dns.address)",
+                "--set", "download_config.connect_timeout_ms=1000",
+            ], environment: ["LOCALDOMAIN": domains, "RES_OPTIONS": "ndots:2"])
+        #expect(origin.requests.map(\.target) == ["/robots.txt", "/"], "\(result.standardError)")
+        #expect(!dns.questions.contains { $0.name.hasSuffix(".c.silent.test") })
+    }
+
     @Test("DNS search domains apply to a proxy's host name, in the order that ndots sets")
     func proxy() async throws {
         let dns = try nameServer()

@@ -34,7 +34,9 @@ static int set_up(mocra_resolver *resolver, mocra_driver *driver, const mocra_re
     if (result == MOCRA_OK)
         result =
             dns_system_create(options->hosts_file, options->families, &resolver->system, reason, reason_size);
+    resolver->has_system_servers = servers.count == 0;
     if (result == MOCRA_OK) {
+        if (resolver->has_system_servers) servers = *dns_system_servers(resolver->system);
         resolver->cache = mocra_dns_cache_create(options->cache_max, resolver->seed);
         if (resolver->cache == NULL) result = MOCRA_ERR_MEMORY;
     }
@@ -209,7 +211,8 @@ static void start(mocra_resolver *resolver, lookup *item, uint64_t now) {
     item->place = resolver->places[--resolver->places_free];
     resolver->asked[item->place] = item;
     if (resolver->held_ns >= item->queued_ns) item->held_until = now;
-    if (dns_system_reread_resolv_conf(resolver->system, now)) dns_client_reread_servers(resolver->client);
+    if (dns_system_reread_resolv_conf(resolver->system, now) && resolver->has_system_servers)
+        dns_client_set_servers(resolver->client, dns_system_servers(resolver->system));
     if (dns_system_has(resolver->system, true, now)) ask(resolver, item, V6, now);
     if (dns_system_has(resolver->system, false, now)) ask(resolver, item, V4, now);
 }

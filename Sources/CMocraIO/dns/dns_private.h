@@ -76,6 +76,7 @@ struct mocra_resolver {
     uint64_t cache_misses;
     mocra_hosts *given;
     dns_system *system;
+    bool has_system_servers;
     uint64_t seed;
     uint64_t negative_ns_max;
     waiting *waiters;

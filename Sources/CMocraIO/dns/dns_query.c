@@ -6,6 +6,7 @@
 #include "dns_query.h"
 
 #include <ares.h>
+#include <net/if.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -23,6 +24,8 @@
 // channel that has had fewer. The spare channels follow those of the servers, and exist only while in use.
 #define ADAPTING_VERSION 0x012000
 #define ADAPTING_ANSWERS 3u
+// From 1.24, a link-local server names its interface. Before, its socket must be bound to that.
+#define SCOPING_VERSION 0x011800
 #define CHANNELS_MAX (MOCRA_DNS_SERVERS_MAX + 24u)
 #define SOCKETS_MAX (2 * CHANNELS_MAX)
 // How often the sockets are read without an event, while queries are in flight.
@@ -76,7 +79,6 @@ struct dns_client {
     uint32_t timeout_ms;
     uint32_t tries;
     uint32_t attempts_max;
-    bool has_system_servers;
     uint32_t free_first;
     uint32_t free_count;
     uint64_t caught_up_ns;
@@ -96,6 +98,12 @@ static void library_init(void) {
 
 const char *mocra_dns_library_version(void) {
     return ares_version(NULL);
+}
+
+static int library_version(void) {
+    int version = 0;
+    (void)ares_version(&version);
+    return version;
 }
 
 static void push(dns_client *client, list *to, uint32_t index) {
@@ -144,7 +152,7 @@ static void socket_changed(void *context, ares_socket_t fd, int readable, int wr
     }
 }
 
-// Opens one server's channel. With a NULL `server`, the channel uses the system's servers.
+// Opens one server's channel.
 static int open_channel(channel *item, const mocra_dns_server *server, uint32_t timeout_ms) {
     char lookups[] = "b";
     struct ares_options options = {.flags = ARES_FLAG_NOSEARCH | ARES_FLAG_NOALIASES | ARES_FLAG_NOCHECKRESP,
@@ -153,6 +161,7 @@ static int open_channel(channel *item, const mocra_dns_server *server, uint32_t 
                                    .lookups = lookups,
                                    .sock_state_cb = socket_changed,
                                    .sock_state_cb_data = item};
+    if (item->client->servers.uses_tcp) options.flags |= ARES_FLAG_USEVC;
     int mask =
         ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_LOOKUPS | ARES_OPT_SOCK_STATE_CB;
 #ifdef ARES_OPT_QUERY_CACHE
@@ -165,59 +174,21 @@ static int open_channel(channel *item, const mocra_dns_server *server, uint32_t 
     mask |= ARES_OPT_MAXTIMEOUTMS;
 #endif
     if (ares_init_options(&item->handle, &options, mask) != ARES_SUCCESS) return MOCRA_ERR_MEMORY;
-    if (server == NULL) return MOCRA_OK;
     bool is_v4 = server->address.any.sa_family == AF_INET;
     char address[INET6_ADDRSTRLEN];
     mocra_address_print(&server->address, address, sizeof(address));
-    char text[sizeof(address) + sizeof("[]:65535")];
+    char text[sizeof(address) + sizeof("[]:65535%") + IF_NAMESIZE];
     snprintf(text, sizeof(text), is_v4 ? "%s:%d" : "[%s]:%d", address,
              ntohs(is_v4 ? server->address.v4.sin_port : server->address.v6.sin6_port));
-    return ares_set_servers_ports_csv(item->handle, text) == ARES_SUCCESS ? MOCRA_OK : MOCRA_ERR_MEMORY;
-}
-
-#if HAS_RECORD_API
-static int list_servers(const channel *from, mocra_dns_servers *out) {
-    char *text = ares_get_servers_csv(from->handle);
-    if (text == NULL) return MOCRA_ERR_MEMORY;
-    for (char *rest = text; rest != NULL && out->count < MOCRA_DNS_SERVERS_MAX;) {
-        mocra_dns_servers one;
-        char reason[MOCRA_DNS_SERVERS_REASON_BYTES];
-        // A link-local server, which names its interface, does not parse and is skipped.
-        if (mocra_dns_servers_parse(strsep(&rest, ","), &one, reason) == MOCRA_OK && one.count == 1)
-            out->list[out->count++] = one.list[0];
-    }
-    ares_free_string(text);
-    return MOCRA_OK;
-}
-#else
-static int list_servers(const channel *from, mocra_dns_servers *out) {
-    struct ares_addr_port_node *nodes = NULL;
-    if (ares_get_servers_ports(from->handle, &nodes) != ARES_SUCCESS) return MOCRA_ERR_MEMORY;
-    for (struct ares_addr_port_node *node = nodes; node != NULL && out->count < MOCRA_DNS_SERVERS_MAX;
-         node = node->next) {
-        mocra_address *address = &out->list[out->count++].address;
-        address->any.sa_family = (sa_family_t)node->family;
-        if (node->family == AF_INET)
-            address->v4.sin_addr = node->addr.addr4;
+    char device[IF_NAMESIZE];
+    if (!is_v4 && server->address.v6.sin6_scope_id != 0 &&
+        if_indextoname(server->address.v6.sin6_scope_id, device) != NULL) {
+        if (library_version() >= SCOPING_VERSION)
+            snprintf(text + strlen(text), sizeof(text) - strlen(text), "%%%s", device);
         else
-            memcpy(&address->v6.sin6_addr, &node->addr.addr6, sizeof(address->v6.sin6_addr));
-        address->length = node->family == AF_INET ? sizeof(address->v4) : sizeof(address->v6);
-        mocra_address_set_port(address, node->udp_port != 0 ? (uint16_t)node->udp_port : 53);
+            ares_set_local_dev(item->handle, device);
     }
-    if (nodes != NULL) ares_free_data(nodes);
-    return MOCRA_OK;
-}
-#endif
-
-// The servers of /etc/resolv.conf, as c-ares reads it.
-static int read_system_servers(mocra_dns_servers *out) {
-    channel reading = {0};
-    int result = open_channel(&reading, NULL, 1000);
-    if (result != MOCRA_OK) return result;
-    memset(out, 0, sizeof(*out));
-    result = list_servers(&reading, out);
-    ares_destroy(reading.handle);
-    return result;
+    return ares_set_servers_ports_csv(item->handle, text) == ARES_SUCCESS ? MOCRA_OK : MOCRA_ERR_MEMORY;
 }
 
 static int open_channels(dns_client *client) {
@@ -243,12 +214,10 @@ static void close_channels(dns_client *client) {
     for (uint32_t i = 0; i < CHANNELS_MAX; i++) close_channel(&client->channels[i]);
 }
 
-void dns_client_reread_servers(dns_client *client) {
-    mocra_dns_servers servers;
-    if (!client->has_system_servers || read_system_servers(&servers) != MOCRA_OK) return;
-    if (mocra_dns_servers_equal(&servers, &client->servers)) return;
+void dns_client_set_servers(dns_client *client, const mocra_dns_servers *servers) {
+    if (mocra_dns_servers_equal(servers, &client->servers)) return;
     close_channels(client);
-    client->servers = servers;
+    client->servers = *servers;
     // If allocation fails, only the servers whose channels opened are used.
     (void)open_channels(client);
     for (uint32_t index = client->returned.first; index != MOCRA_NONE; index = client->queries[index].next) {
@@ -276,15 +245,9 @@ int dns_client_create(mocra_driver *driver, const mocra_dns_servers *servers, ui
     client->free_count = DNS_QUERIES_MAX;
     client->timeout_ms = timeout_ms;
     client->tries = tries;
-    client->has_system_servers = servers == NULL || servers->count == 0;
-    int result = MOCRA_OK;
-    if (client->has_system_servers)
-        result = read_system_servers(&client->servers);
-    else
-        client->servers = *servers;
-    if (result == MOCRA_OK && (client->shared = dns_shared_acquire(&client->servers, timeout_ms)) == NULL)
-        result = MOCRA_ERR_MEMORY;
-    if (result == MOCRA_OK) result = open_channels(client);
+    client->servers = *servers;
+    client->shared = dns_shared_acquire(servers, timeout_ms);
+    int result = client->shared != NULL ? open_channels(client) : MOCRA_ERR_MEMORY;
     if (result != MOCRA_OK) {
         dns_client_destroy(client);
         return result;
@@ -383,9 +346,8 @@ static bool timed_out_early(const dns_client *client, const query *item, uint64_
     if (item->error != MOCRA_ERR_DNS_TIMEOUT || item->channel != item->server ||
         item->server >= client->servers.count)
         return false;
-    int version = 0;
-    (void)ares_version(&version);
-    return version >= ADAPTING_VERSION && now - item->attempt_ns < client->timeout_ms * 1000000ull * 9 / 10;
+    return library_version() >= ADAPTING_VERSION &&
+           now - item->attempt_ns < client->timeout_ms * 1000000ull * 9 / 10;
 }
 
 // Finds or opens a channel to `server` that still has the configured timeout. MOCRA_NONE if all are in use.

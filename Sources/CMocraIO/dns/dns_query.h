@@ -21,14 +21,12 @@ typedef struct dns_result {
     mocra_dns_answer answer;
 } dns_result;
 
-// If `servers` is NULL or empty, uses /etc/resolv.conf. `timeout_ms` is per attempt, and `tries` per server.
-// May fail with MEMORY.
+// `timeout_ms` is per attempt, and `tries` per server. May fail with MEMORY.
 int dns_client_create(mocra_driver *driver, const mocra_dns_servers *servers, uint32_t timeout_ms,
                       uint32_t tries, dns_client **out);
 void dns_client_destroy(dns_client *client);
-// Switches to the servers that /etc/resolv.conf names now, unless the client was given its own. Queries in
-// flight start again there.
-void dns_client_reread_servers(dns_client *client);
+// Switches to these servers, if they differ. Queries in flight start again there.
+void dns_client_set_servers(dns_client *client, const mocra_dns_servers *servers);
 // Whether the process-wide window lets this loop send `count` more queries. A loop with none in flight may
 // always send, so a loop that is refused will be woken by its own queries.
 bool dns_client_may_send(const dns_client *client, uint32_t count);

@@ -27,6 +27,7 @@ static void read_domains(const char *at, uint32_t count_max, mocra_dns_search *s
 static void read_options(const char *at, mocra_dns_search *search) {
     static const char option[] = "ndots:";
     for (size_t length; (length = next_word(&at)) > 0; at += length) {
+        if (is_word(at, length, "use-vc")) search->uses_tcp = true;
         if (strncmp(at, option, strlen(option)) != 0) continue;
         const char *digits = at + strlen(option);
         if (*digits < '0' || *digits > '9') continue;
@@ -39,6 +40,7 @@ void mocra_dns_search_parse(const char *text, const char *local_domain, const ch
                             mocra_dns_search *out) {
     out->count = 0;
     out->ndots = NDOTS_DEFAULT;
+    out->uses_tcp = false;
     while (*text != '\0') {
         size_t length = next_word(&text);
         if (is_word(text, length, "search")) read_domains(text + length, MOCRA_DNS_SEARCH_DOMAINS_MAX, out);

@@ -63,7 +63,7 @@ int mocra_dns_servers_parse(const char *text, mocra_dns_servers *out, char *reas
 }
 
 bool mocra_dns_servers_equal(const mocra_dns_servers *left, const mocra_dns_servers *right) {
-    if (left->count != right->count) return false;
+    if (left->count != right->count || left->uses_tcp != right->uses_tcp) return false;
     for (uint32_t i = 0; i < left->count; i++) {
         const mocra_address *own = &left->list[i].address;
         const mocra_address *other = &right->list[i].address;

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,6 +37,7 @@ struct dns_system {
     bool has_v6;
     bool v6_first;
     mocra_dns_search search;
+    mocra_dns_servers servers;
 };
 
 static file_version version_of(const struct stat *status) {
@@ -115,7 +117,32 @@ static void refresh_hosts(dns_system *system, uint64_t now) {
     (void)load_hosts(system, reason, sizeof(reason));
 }
 
-static void load_search(dns_system *system) {
+// Adds the server of a line such as "nameserver fe80::1%eth0". Any other line is ignored.
+static void add_server(const char *line, mocra_dns_servers *servers) {
+    char address[64];
+    char device[IF_NAMESIZE];
+    int fields = sscanf(line, "nameserver%*[ \t]%63[^ \t\r\n#;%]%%%15[^ \t\r\n#;]", address, device);
+    mocra_dns_servers one;
+    char reason[MOCRA_DNS_SERVERS_REASON_BYTES];
+    if (fields < 1 || mocra_dns_servers_parse(address, &one, reason) != MOCRA_OK || one.count != 1) return;
+    if (fields == 2 && one.list[0].address.any.sa_family == AF_INET6) {
+        uint32_t index = if_nametoindex(device);
+        one.list[0].address.v6.sin6_scope_id = index != 0 ? index : (uint32_t)strtoul(device, NULL, 10);
+    }
+    servers->list[servers->count++] = one.list[0];
+}
+
+// c-ares 1.18 would skip a link-local server.
+static void parse_servers(const char *text, mocra_dns_servers *out) {
+    memset(out, 0, sizeof(*out));
+    for (; *text != '\0' && out->count < MOCRA_DNS_SERVERS_MAX; text += strcspn(text, "\n")) {
+        text += strspn(text, " \t\n");
+        add_server(text, out);
+    }
+    if (out->count == 0) add_server("nameserver 127.0.0.1", out);
+}
+
+static void load_resolv_conf(dns_system *system) {
     uint8_t *text = NULL;
     size_t size = 0;
     struct stat status = {0};
@@ -123,6 +150,8 @@ static void load_search(dns_system *system) {
     system->resolv_conf_version = version_of(&status);
     mocra_dns_search_parse(exists ? (const char *)text : "", secure_getenv("LOCALDOMAIN"),
                            secure_getenv("RES_OPTIONS"), &system->search);
+    parse_servers(exists ? (const char *)text : "", &system->servers);
+    system->servers.uses_tcp = system->search.uses_tcp;
     free(text);
 }
 
@@ -130,7 +159,7 @@ bool dns_system_reread_resolv_conf(dns_system *system, uint64_t now) {
     if (now < system->resolv_conf_looked + HOSTS_LOOK_NS) return false;
     system->resolv_conf_looked = now;
     if (!has_changed(RESOLV_CONF_PATH, &system->resolv_conf_version)) return false;
-    load_search(system);
+    load_resolv_conf(system);
     return true;
 }
 
@@ -138,12 +167,16 @@ const mocra_dns_search *dns_system_search(const dns_system *system) {
     return &system->search;
 }
 
+const mocra_dns_servers *dns_system_servers(const dns_system *system) {
+    return &system->servers;
+}
+
 int dns_system_create(const char *hosts_file, mocra_families families, dns_system **out, char *reason,
                       size_t reason_size) {
     dns_system *system = calloc(1, sizeof(*system));
     if (system == NULL) return MOCRA_ERR_MEMORY;
     system->families = families;
-    load_search(system);
+    load_resolv_conf(system);
     int result = MOCRA_OK;
     if (hosts_file != NULL) {
         system->path = strdup(hosts_file);

@@ -3,6 +3,7 @@
 #define MOCRA_DNS_SYSTEM_H
 
 #include "mocra_dns_search.h"
+#include "mocra_dns_servers.h"
 
 typedef struct dns_system dns_system;
 
@@ -16,6 +17,8 @@ bool dns_system_find(dns_system *system, const char *name, size_t length, uint64
 // Reloads the search list and returns true if resolv.conf has changed. Checks at most once a second.
 bool dns_system_reread_resolv_conf(dns_system *system, uint64_t now);
 const mocra_dns_search *dns_system_search(const dns_system *system);
+// The servers of resolv.conf. There is at least one.
+const mocra_dns_servers *dns_system_servers(const dns_system *system);
 // Whether addresses of the family are worth asking for.
 bool dns_system_has(dns_system *system, bool v6, uint64_t now);
 // Orders addresses by this machine's family preference; see mocra_address_set_order.

@@ -94,9 +94,12 @@ static int open_uring(ring_driver *ring, const char *disabled) {
             ring->base.features.defer_taskrun = (choices[i] & IORING_SETUP_DEFER_TASKRUN) != 0;
             // Required: waits with a timeout (5.11), and no dropped completions on overflow (5.5).
             unsigned needed = IORING_FEAT_EXT_ARG | IORING_FEAT_NODROP;
-            if ((parameters.features & needed) == needed) return 0;
+            // A seccomp profile may allow io_uring_setup, and refuse io_uring_enter.
+            result = (parameters.features & needed) == needed ? io_uring_submit_and_get_events(&ring->uring)
+                                                              : -ENOSYS;
+            if (result >= 0 || result == -EINTR) return 0;
             io_uring_queue_exit(&ring->uring);
-            return -ENOSYS;
+            return result;
         }
         if (result != -EINVAL) return result;
     }

@@ -107,6 +107,7 @@ void fetch_deadline(mocra_loop *loop, fetch *item) {
         mocra_timers_set(&loop->timers, item->index, is_last ? item->total_deadline : item->phase_deadline);
         return;
     }
+    if (phase_over && loop->now < item->total_deadline && fetch_skip_silent_domain(loop, item)) return;
     if (item->state == FETCH_ACTIVE && !has_backlog(loop, item) && liveness_gives_up(loop, item)) return;
     // A check must say what did not respond, even if the total timeout is the shorter one.
     bool blames_phase = phase_over || item->check != MOCRA_CHECK_NONE;

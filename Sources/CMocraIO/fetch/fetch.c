@@ -196,6 +196,9 @@ void fetch_launch(mocra_loop *loop, fetch *item) {
         fetch_resolve(loop, item);
 }
 
+// After this many timeouts the resolver itself may be down, so only the name as written is still tried.
+#define SEARCH_SILENCES_MAX 2
+
 // Looks up the next candidate for the name of the origin or the proxy. False when none is left.
 static bool resolve_next(mocra_loop *loop, fetch *item) {
     bool is_proxy = item->proxy != NULL && item->proxy->asks_host;
@@ -206,8 +209,12 @@ static bool resolve_next(mocra_loop *loop, fetch *item) {
         item->search = mocra_resolver_search(loop->resolver, name, length, port, loop->now);
     char candidate[MOCRA_DNS_NAME_MAX + 1];
     if (item->search != NULL) {
-        length = mocra_dns_search_next(item->search, name, length, &item->search_next, candidate);
+        size_t written = length;
+        do {
+            length = mocra_dns_search_next(item->search, name, written, &item->search_next, candidate);
+        } while (length > written && item->search_silences >= SEARCH_SILENCES_MAX);
         if (length == 0) return false;
+        item->is_in_search_domain = length > written;
         name = (const uint8_t *)candidate;
     }
     uint64_t failed_ns = addresses_all_failed_ns(loop, item);
@@ -227,7 +234,8 @@ void fetch_resolve(mocra_loop *loop, fetch *item) {
     item->state = FETCH_RESOLVING;
     item->search = NULL;
     item->search_next = 0;
-    item->search_failed = false;
+    item->search_silences = 0;
+    item->search_failed = item->is_in_search_domain = false;
     fetch_set_phase(loop, item, PHASE_CONNECT);
     if (item->unix_length > 0) {
         item->addresses.count = 1;
@@ -239,6 +247,14 @@ void fetch_resolve(mocra_loop *loop, fetch *item) {
     MOCRA_ASSERT(has_candidate);
 }
 
+bool fetch_skip_silent_domain(mocra_loop *loop, fetch *item) {
+    if (item->state != FETCH_RESOLVING || !item->is_in_search_domain) return false;
+    mocra_resolver_cancel(loop->resolver, item->index);
+    item->search_silences++;
+    fetch_set_phase(loop, item, PHASE_CONNECT);
+    return resolve_next(loop, item);
+}
+
 void fetch_resolved(void *context, uint32_t index, int error, const mocra_addresses *addresses) {
     mocra_loop *loop = context;
     fetch *item = fetch_at(loop, index);
@@ -246,11 +262,13 @@ void fetch_resolved(void *context, uint32_t index, int error, const mocra_addres
         race_update_addresses(loop, item, addresses);
         return;
     }
+    if (error == MOCRA_ERR_DNS_TIMEOUT && fetch_skip_silent_domain(loop, item)) return;
     if (item->search != NULL && (error == MOCRA_ERR_DNS_NAME || error == MOCRA_ERR_DNS_FAILED)) {
         if (error == MOCRA_ERR_DNS_FAILED) item->search_failed = true;
         if (resolve_next(loop, item)) return;
         // The name may exist in the domain whose server failed, so a retry is worthwhile.
         if (item->search_failed) error = MOCRA_ERR_DNS_FAILED;
+        if (item->search_silences > 0) error = MOCRA_ERR_DNS_TIMEOUT;
     }
     if (item->proxy != NULL && item->proxy->asks_host) {
         error = proxy_error(item, error);

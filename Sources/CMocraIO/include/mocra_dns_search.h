@@ -9,6 +9,7 @@
 typedef struct mocra_dns_search {
     uint32_t count;
     uint32_t ndots;  // a name with fewer dots is tried in the search domains first
+    bool uses_tcp;   // the option use-vc
     char domains[MOCRA_DNS_SEARCH_DOMAINS_MAX * (MOCRA_DNS_NAME_MAX + 1)];
 } mocra_dns_search;
 

@@ -23,6 +23,7 @@ typedef struct mocra_dns_server {
 
 typedef struct mocra_dns_servers {
     uint32_t count;
+    bool uses_tcp;  // for every query
     mocra_dns_server list[MOCRA_DNS_SERVERS_MAX];
 } mocra_dns_servers;
 

@@ -123,9 +123,11 @@ typedef struct fetch {
     bool http2;       // may go over HTTP/2
     bool downgraded;  // uses HTTP/1.1 because its origin failed over HTTP/2
     bool idempotent;
-    bool uses_search;     // the search domains apply to its host
-    bool search_failed;   // a DNS server failed for one of the candidate names
-    uint8_t search_next;  // the candidate name to try next
+    bool uses_search;          // the search domains apply to its host
+    bool search_failed;        // a DNS server failed for one of the candidate names
+    uint8_t search_next;       // the candidate name to try next
+    uint8_t search_silences;   // how many candidates have timed out
+    bool is_in_search_domain;  // the current candidate is not the name as written
     bool resends;
     bool refused;      // the server refused the stream unprocessed, so any method may be resent
     bool wants_fresh;  // needs a new connection, unless it has to wait
@@ -431,6 +433,8 @@ void fetch_fail(mocra_loop *loop, fetch *item, int error);
 void fetch_resolved(void *loop, uint32_t index, int error, const mocra_addresses *addresses);
 // Resolves the host that the fetch must connect to.
 void fetch_resolve(mocra_loop *loop, fetch *item);
+// Goes on to the next candidate if the name in a search domain has timed out. False if there is none.
+bool fetch_skip_silent_domain(mocra_loop *loop, fetch *item);
 // Requests a connection from the pool.
 void fetch_acquire(mocra_loop *loop, fetch *item);
 void fetch_run_decision(mocra_loop *loop, const mocra_pool_decision *decision);

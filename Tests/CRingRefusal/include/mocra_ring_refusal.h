@@ -3,7 +3,10 @@
 #ifndef MOCRA_RING_REFUSAL_H
 #define MOCRA_RING_REFUSAL_H
 
-// io_uring_setup fails with `error` from now on, in all threads. 0, or errno where seccomp is not to be had.
-int mocra_refuse_ring(int error);
+#include <stdbool.h>
+
+// io_uring_setup, or else io_uring_enter, fails with `error` from now on, in all threads. 0, or errno where
+// seccomp is not to be had.
+int mocra_refuse_ring(int error, bool allows_setup);
 
 #endif

@@ -24,7 +24,8 @@ class Resolver:
 
     def __init__(self, lab, addresses, state="up", address=("127.0.0.1", 0)):
         self.addresses, self.state, self.failing = addresses, state, set()
-        self.socket = socket.socket(type=socket.SOCK_DGRAM)
+        family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
+        self.socket = socket.socket(family, socket.SOCK_DGRAM)
         self.socket.bind(address)
         self.server = f"{address[0]}:{self.socket.getsockname()[1]}"
         self.flags = ("--set", f"download_config.dns_servers={self.server}")

@@ -2,7 +2,9 @@
 
 import json
 import socket
+import socketserver
 import subprocess
+import threading
 
 import pytest
 from Reachability.network import FAST, Resolver, free_port, isolated, named_sites, shell, wait_until
@@ -110,14 +112,51 @@ def test_hosts_with_an_address_continue_while_the_resolver_is_down(lab):
     assert crawl.read(300) == [404] * 300
 
 
+def mount_resolv_conf(lab, text):
+    path = lab.directory / "resolv.conf"
+    path.write_text(text)
+    shell(f"mount --bind {path} /etc/resolv.conf")
+    lab.callback(shell, "umount /etc/resolv.conf")
+    return path
+
+
+@isolated
+def test_a_link_local_server_is_asked(lab):
+    addresses, urls, _ = named_sites(lab, 2)
+    shell("ip address add fe80::53/64 dev lo nodad")
+    Resolver(lab, addresses, address=("fe80::53", 53, 0, socket.if_nametoindex("lo")))
+    mount_resolv_conf(lab, "nameserver fe80::53%lo\n")
+    crawl = PipedList(lab)
+    crawl.send(urls)
+    assert crawl.read(2) == [200] * 2
+
+
+@isolated
+def test_use_vc_reaches_a_server_without_udp(lab):
+    addresses, urls, _ = named_sites(lab, 2)
+    resolver = Resolver(lab, addresses)
+
+    class Handler(socketserver.StreamRequestHandler):
+        def handle(self):
+            while length := self.rfile.read(2):
+                answer = resolver.respond(self.rfile.read(int.from_bytes(length)))
+                self.wfile.write(len(answer).to_bytes(2) + answer)
+
+    server = socketserver.ThreadingTCPServer(("127.0.0.2", 53), Handler)
+    server.daemon_threads = True
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    lab.callback(server.shutdown)
+    mount_resolv_conf(lab, "nameserver 127.0.0.2\noptions use-vc\n")
+    crawl = PipedList(lab)
+    crawl.send(urls)
+    assert crawl.read(2) == [200] * 2
+
+
 @isolated
 def test_a_changed_resolv_conf_is_read(lab):
     addresses, urls, _ = named_sites(lab, 8)
     old, _ = (Resolver(lab, addresses, address=(host, 53)) for host in ("127.0.0.2", "127.0.0.30"))
-    path = lab.directory / "resolv.conf"
-    path.write_text("nameserver 127.0.0.2\n")
-    shell(f"mount --bind {path} /etc/resolv.conf")
-    lab.callback(shell, "umount /etc/resolv.conf")
+    path = mount_resolv_conf(lab, "nameserver 127.0.0.2\n")
     crawl = PipedList(lab)
     crawl.send(urls[:4])
     assert crawl.read(4) == [200] * 4
