@@ -20,7 +20,7 @@ jobs:
       options: --privileged --init --ulimit memlock=-1
     timeout-minutes: 240
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - name: Check that the tag names this version
         run: grep -F "version = \"${GITHUB_REF_NAME#v}\"" Sources/MocraFastPath/Release.swift
       - name: Prepare the container
@@ -39,7 +39,7 @@ jobs:
         run: |
           mkdir release
           cp .build/dist/mocra-* .build/package/mocra_*.deb .build/wheel/*.whl Package.resolved release
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: release
@@ -50,8 +50,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           name: release
           path: release
@@ -70,8 +70,8 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           name: release
           path: release

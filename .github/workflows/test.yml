@@ -21,7 +21,7 @@ jobs:
       options: --privileged --init --ulimit memlock=-1
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Prepare the container

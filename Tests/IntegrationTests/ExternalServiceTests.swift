@@ -238,12 +238,16 @@ struct ExternalServiceTests {
         let node = try await node(environment: [
             "OTEL_EXPORTER_OTLP_\(variable)": collector.url("/otlp"),
             "OTEL_EXPORTER_OTLP_HEADERS": "a=1, Authorization=Basic%20eA==",
+            "OTEL_RESOURCE_ATTRIBUTES": "service.name=crawler, cloud.region=eu%2Cwest",
         ])
         #expect(try await node.completes(try await node.dispatch("titles")))
         try await node.stop()
         let requests = collector.requests
         #expect(requests.allSatisfy { $0.target == path && $0.header("authorization") == "Basic eA==" })
         #expect(requests.count > 1 && requests[0].body == requests[1].body)
+        let body = String(decoding: requests[0].body, as: UTF8.self)
+        #expect(body.contains(#"{"key":"cloud.region","value":{"stringValue":"eu,west"}}"#))
+        #expect(body.contains(#"{"key":"service.name","value":{"stringValue":"crawler"}}"#))
     }
 
     @Test(

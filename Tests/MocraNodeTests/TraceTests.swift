@@ -83,6 +83,8 @@ struct TraceTests {
         let pages = spans.filter { $0.name == "fetch" }
         #expect(pages.count == 2 && pages.allSatisfy { $0.parentSpanId == run.spanId && $0.traceId == trace })
         #expect(pages.allSatisfy { $0.attribute("http.response.status_code") == "200" })
+        #expect(pages.allSatisfy { $0.attribute("http.request.method") == "GET" })
+        #expect(pages.allSatisfy { $0.attribute("server.port") == "\(origin.port)" })
         #expect(pages.contains { $0.attribute("url.full") == origin.url("/a?REDACTED") })
         #expect(spans.allSatisfy { $0.startTimeUnixNano <= $0.endTimeUnixNano })
         #expect(node.log.value.contains { $0.contains("trace=\(trace)") })

@@ -9,6 +9,8 @@ public enum CrawlEvent: Sendable {
         public let node: NodeKey
         /// The depth from a seed URL.
         public let depth: Int
+        /// The request's HTTP method.
+        package let method: String
     }
 
     case runBegan(RunIdentifier)

@@ -133,6 +133,11 @@ struct ScrapeJobs: Sendable {
 
     private func record(_ call: APICall) async throws -> RunRecord {
         let id = call.place["id"] ?? ""
+        // Firecrawl has these routes in place of a job's id.
+        if kind == .crawl, id == "active" || id == "ongoing" {
+            throw APIError(
+                400, "unsupported", "listing active crawls is not supported", hint: "use GET /runs")
+        }
         let record: RunRecord?
         if let cluster = node.cluster {
             let isCurrent = await cluster.control.refresh()

@@ -9,6 +9,8 @@ struct OTLPEndpoint: Sendable {
 
     let url: WebURL
     let headers: [HeaderField]
+    /// The attributes of `OTEL_RESOURCE_ATTRIBUTES`.
+    let resource: [String: String]
 
     /// Errors: `configuration`. They never quote a value, since both settings can hold credentials.
     init(_ endpoint: String, environment: [String: String] = ProcessInfo.processInfo.environment)
@@ -22,6 +24,8 @@ struct OTLPEndpoint: Sendable {
         }
         self.url = url
         headers = try Self.headers(environment) + [HeaderField("Content-Type", "application/json")]
+        // The resource specification discards an invalid variable, which other programs may share.
+        resource = Dictionary((try? Self.pairs(in: "OTEL_RESOURCE_ATTRIBUTES", environment)) ?? []) { $1 }
     }
 
     /// The traces variable is a complete URL and the general one a base URL. The configuration key is a base
@@ -39,18 +43,31 @@ struct OTLPEndpoint: Sendable {
         let variables = ["OTEL_EXPORTER_OTLP_TRACES_HEADERS", "OTEL_EXPORTER_OTLP_HEADERS"]
         guard let variable = variables.first(where: { environment[$0]?.isEmpty == false }) else { return [] }
         var headers: [HeaderField] = []
-        for (number, pair) in zip(1..., environment[variable, default: ""].split(separator: ",")) {
-            let parts = pair.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-                .map { $0.trimmingCharacters(in: .whitespacesAndNewlines) }
-            if parts == [""] { continue }
-            guard parts.count == 2, !parts[0].contains(":"),
-                let field = try? HeaderField(
-                    line: "\(parts[0]):\(parts[1].removingPercentEncoding ?? parts[1])")
-            else {
-                throw .configuration("\(variable): entry \(number) is invalid; use name=value,name=value")
+        for (number, (name, value)) in zip(1..., try pairs(in: variable, environment)) {
+            guard !name.contains(":"), let field = try? HeaderField(line: "\(name):\(value)") else {
+                throw invalid(number, of: variable)
             }
             if field.name.lowercased() != "content-type" { headers.append(field) }
         }
         return headers
+    }
+
+    /// Reads `name=value,name=value`, with percent-encoded values.
+    private static func pairs(in variable: String, _ environment: [String: String]) throws(NodeError)
+        -> [(String, String)]
+    {
+        var pairs: [(String, String)] = []
+        for pair in environment[variable, default: ""].split(separator: ",") {
+            let parts = pair.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+                .map { $0.trimmingCharacters(in: .whitespacesAndNewlines) }
+            if parts == [""] { continue }
+            guard parts.count == 2, !parts[0].isEmpty else { throw invalid(pairs.count + 1, of: variable) }
+            pairs.append((parts[0], PercentEncoding.decoded(exactly: parts[1].utf8) ?? parts[1]))
+        }
+        return pairs
+    }
+
+    private static func invalid(_ number: Int, of variable: String) -> NodeError {
+        .configuration("\(variable): entry \(number) is invalid; use name=value,name=value")
     }
 }

@@ -38,8 +38,7 @@ final class OTLPExporter: Sendable {
     private static let backoff = RetrySchedule.fullJitter(baseMs: 1_000, maxMs: 30_000)
 
     private let endpoint: OTLPEndpoint
-    private let service: String
-    private let node: String
+    private let resource: SpanAttributes
     private let log: Logger
     private let fetcher: Fetcher
     private let state = Mutex(State())
@@ -59,8 +58,12 @@ final class OTLPExporter: Sendable {
         } catch {
             throw .configuration("telemetry.otlp_endpoint: \(error)")
         }
-        service = configuration.telemetry.serviceName
-        self.node = node
+        let service = configuration.telemetry.serviceName
+        var attributes = [
+            "service.name": service, "service.instance.id": node, "service.version": Engine.version,
+        ].merging(self.endpoint.resource) { $1 }
+        if service != EngineConfiguration().telemetry.serviceName { attributes["service.name"] = service }
+        resource = SpanAttributes(attributes.mapValues { .string($0) })
         self.log = log
     }
 
@@ -169,11 +172,7 @@ final class OTLPExporter: Sendable {
         writer.beginObject()
         writer.key("resource")
         writer.beginObject()
-        Self.write(
-            [
-                "service.name": .string(service), "service.instance.id": .string(node),
-                "service.version": .string(Engine.version),
-            ], to: &writer)
+        Self.write(resource, to: &writer)
         writer.endObject()
         writer.key("scopeSpans")
         writer.beginArray()

@@ -67,7 +67,11 @@ final class RunTracer: Sendable {
         case .request(let page):
             guard pages.count < Self.pagesMax, sampler.samples(page) else { return }
             let span: any Span = tracer.startSpan("fetch", context: run.context, ofKind: .client)
-            span.updateAttributes { $0.describe(page) }
+            span.updateAttributes { attributes in
+                attributes.describe(page)
+                attributes["http.request.method"] = page.method
+                attributes["server.port"] = Int(page.url.effectivePort)
+            }
             pages.updateValue(span, forKey: page)?.end()
         case .response(let page, let status, let bytes, _):
             guard let span = pages.removeValue(forKey: page) else { return }

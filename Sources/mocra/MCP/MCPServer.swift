@@ -102,6 +102,13 @@ actor MCPServer {
             }
             return nil
         }
+        // From revision 2026-07-28, each request names its revision. A client that can fall back asks for
+        // `server/discover` first, and does so when that is unknown.
+        if let wanted = parameters?["_meta"]?["io.modelcontextprotocol/protocolVersion"]?.text,
+            !Self.versions.contains(wanted), method.text != "server/discover"
+        {
+            return .ready(refusal(id, ofVersion: wanted))
+        }
         switch method.text {
         case "initialize": return .ready(greeting(id, wanted: parameters?["protocolVersion"]?.text))
         case "ping": return .ready(encode(id, "result") { _ in })
@@ -148,6 +155,22 @@ actor MCPServer {
             writer.beginObject()
             writer.field("name", "mocra")
             writer.field("version", Engine.version)
+            writer.endObject()
+        }
+    }
+
+    private func refusal(_ id: JSONNode, ofVersion wanted: String) -> [UInt8] {
+        encode(id, "error") { writer in
+            writer.field("code", -32_022)
+            writer.field(
+                "message", "unsupported protocol revision: use \(Self.versions[0]) or an earlier one")
+            writer.key("data")
+            writer.beginObject()
+            writer.field("requested", wanted)
+            writer.key("supported")
+            writer.beginArray()
+            for version in Self.versions { writer.value(version) }
+            writer.endArray()
             writer.endObject()
         }
     }

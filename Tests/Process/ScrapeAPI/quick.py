@@ -218,6 +218,7 @@ def test_a_job_survives_a_kill(lab: Lab) -> None:
     assert ("/19", "secret=1") in site.requests
     assert node.request("GET", f"/v2/crawl/{job}?cursor=1-5").status == 409
     assert node.request("GET", f"/v2/batch/scrape/{job}").status == 404
+    assert node.request("GET", "/v2/crawl/active").body["code"] == "unsupported"
     assert node.request("DELETE", f"/v2/crawl/{job}").status == 409
 
 
@@ -359,6 +360,8 @@ def test_mcp(lab: Lab) -> None:
         "read_more",
     ]
     assert (exchange("{")["error"]["code"], ask("other")["error"]["code"]) == (-32700, -32601)
+    refusal = ask("tools/list", _meta={"io.modelcontextprotocol/protocolVersion": "2026-07-28"})["error"]
+    assert (refusal["code"], refusal["data"]["supported"][0]) == (-32022, "2025-11-25")
     parts = [call("scrape", url=site.url + "/long", maxBytes=501)]
     while len(parts[-1]) == 2:
         parts.append(call("read_more", cursor=parts[-1][1].split('"')[1], maxBytes=501))

@@ -54,7 +54,7 @@ final class LeasedPages {
         return CrawlEvent.Page(
             url: entry.url, module: context.modules[module].name,
             node: context.modules[module].nodes[entry.payload.nodeIndex].key,
-            depth: entry.depth)
+            depth: entry.depth, method: entry.payload.request.method)
     }
 
     /// The redirects and retries that the page has had.
