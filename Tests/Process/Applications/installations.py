@@ -108,7 +108,7 @@ class WordPress(Installation):
 
     def state(self):
         return self.php(
-            "foreach (['ID, post_status FROM wp_posts WHERE post_status != \"auto-draft\"',"
+            "foreach (['ID, post_status FROM wp_posts WHERE post_title != \"Auto Draft\"',"
             "'comment_ID, comment_approved FROM wp_comments',"
             "'post_id FROM wp_postmeta WHERE meta_key = \"_edit_lock\"',"
             "'user_id FROM wp_usermeta WHERE meta_key = \"session_tokens\"'] as $query)"

@@ -58,15 +58,15 @@ class Scene:
     def keep(self, place, text):
         self.public[place] = self.public.get(place, "") + str(text)
 
-    def mocra(self, *arguments):
+    def mocra(self, *arguments, code=0):
         command = [self.lab.binary, *map(str, arguments)]
         environment = os.environ | ENVIRONMENT | {"SITE_TOKEN": PLANTED + "variable"}
         with subprocess.Popen(
             command, cwd=self.lab.directory, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
         ) as self.process:
             said = self.process.communicate(timeout=240)[0].decode()
-        code, self.process = self.process.returncode, None
-        assert code == 0, said
+        assert self.process.returncode == code, said
+        self.process = None
         self.keep(f"mocra {arguments[0]}", said)
 
     def keep_files(self, folder, pattern="*"):
@@ -101,6 +101,7 @@ class Scene:
                 "values": {"user": "ann", "password": "{{secret.password}}"},
             },
             "nodes": [step, {"key": "search", "request": search, "fields": step["fields"]}],
+            "edges": [{"from": "page", "to": "search"}],
         }
 
     def check(self, *ways):
@@ -160,10 +161,10 @@ def test_a_command_keeps_its_secrets(lab, source):
     outputs = [f"-o=out/pages.{ending}" for ending in ("jsonl", "csv", "parquet", "sqlite", "warc.gz")]
     (lab.directory / "out").mkdir()
     retries = ("--set", "crawler.request_max_retries=0")
-    scene.mocra("crawl", *flags, *outputs, *FAST, *retries, "--state", "state", "--json")
+    scene.mocra("crawl", *flags, *outputs, *FAST, *retries, "--state", "state", "--json", code=3)
     for command in (("log",), ("domains",), ("dlq", "ls"), ("dlq", "export"), ("why", scene.url + "/broken")):
         scene.mocra(*command, "--state", "state")
-    scene.mocra("replay", "out/pages.warc.gz", "-o", "out/replayed.jsonl")
+    scene.mocra("replay", "--warc", "out/pages.warc.gz", "-o", "out/replayed.jsonl")
     scene.keep_files(lab.directory / "out")
     scene.check(*ways)
 
@@ -187,7 +188,7 @@ def test_a_node_keeps_its_secrets(lab, monkeypatch):
         "logger": {"level": "trace"},
         "crawler": {"request_max_retries": 0},
         "telemetry": {"otlp_endpoint": collector.base_url, "sample_ratio": 1},
-        "scrape": {"enabled": True},
+        "api": {"scrape": True},
     }
     fleet = Fleet(lab, config)
     node = fleet.nodes[0]

@@ -81,7 +81,7 @@ struct LinkEvidence {
     }
 
     private func hasVerb(_ target: LinkTarget, _ url: WebURL, _ label: Label?, saysVerb: Bool) -> Bool {
-        if target.hasVerbAfterIdentifier { return true }
+        if target.hasVerbAfterIdentifier || target.startsDraft { return true }
         // `/tag/delete` may link to its second page.
         if let verb = target.verbBeforeIdentifier, !LinkTarget(page).segments.contains(verb) {
             let isIcon: Bool = label?.texts.allSatisfy(\.isEmpty) == true && url.query != nil

@@ -124,6 +124,11 @@ struct LinkTarget {
             .compactMap(verb).first
     }
 
+    /// As in `post-new.php`, which saves a draft before it shows its form.
+    var startsDraft: Bool {
+        name.count == 2 && name[1] == "new" && segments.last?.hasSuffix(".php") == true && name[0] != "whats"
+    }
+
     var lastVerb: String? { segments.indices.last.flatMap(verb) }
 
     /// The verb that a segment consists of. Hyphens make a title, such as `remove-a-user`.
