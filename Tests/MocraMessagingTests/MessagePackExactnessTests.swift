@@ -169,10 +169,17 @@ struct MessagePackExactnessTests {
         #expect(try MessagePackDecoder(mode).decode(Wrapper<Date>?.self, from: bytes)?.value == date)
     }
 
-    @Test("a wrapper reads the date that earlier releases wrote, and no timestamp passes for a number")
+    private var trusting: MessagePackDecoder {
+        var decoder = decoder
+        decoder.allowsOpaqueWrappers = true
+        return decoder
+    }
+
+    @Test("only on request does a wrapper read a date from a number, and no timestamp passes for a number")
     func releasedWrappers() throws {
         let released = try encoder.encode(date.timeIntervalSinceReferenceDate)
-        #expect(try decoder.decode(Wrapper<Date>.self, from: released).value == date)
+        #expect(refuses(Wrapper<Date>.self, released))
+        #expect(try trusting.decode(Wrapper<Date>.self, from: released).value == date)
         #expect(refuses(Wrapper<Double>.self, try encoder.encode(date)))
     }
 
@@ -187,15 +194,18 @@ struct MessagePackExactnessTests {
         #expect(try MessagePackDecoder(mode).decode(from: bytes) == [Lender(dates), Lender([date])])
         #expect(try encoder.encode(Lender(numbers)) == encoder.encode(numbers))
         #expect(try decoder.decode(from: encoder.encode(numbers)) == Lender(numbers))
-        #expect(try decoder.decode(from: encoder.encode(numbers)) == Lender(dates))
+        #expect(try trusting.decode(from: encoder.encode(numbers)) == Lender(dates))
+        #expect(refuses(Lender<Date>.self, try encoder.encode(numbers)))
         #expect(refuses(Lender<Double>.self, try self.encoder.encode(dates)))
     }
 
     @Test("the serde mode refuses a date that a closure wrote as a number, and reads such a Double")
     func dateBehindClosure() throws {
-        let bytes = try MessagePackEncoder(.serde).encode(Opaque(date))
+        var encoder = MessagePackEncoder(.serde)
+        encoder.allowsOpaqueWrappers = true
+        let bytes = try encoder.encode(Opaque(date))
         #expect(throws: DecodingError.self) { try MessagePackDecoder(.serde).decode(Date.self, from: bytes) }
-        let number = try MessagePackEncoder(.serde).encode(Opaque(1.5))
+        let number = try encoder.encode(Opaque(1.5))
         #expect(try MessagePackDecoder(.serde).decode(Wrapper<Double>.self, from: number).value == 1.5)
     }
 
@@ -203,12 +213,11 @@ struct MessagePackExactnessTests {
     func opaqueWrappers() throws {
         enum Rate: Double, Codable { case half = 0.5 }
         var encoder = encoder
-        var decoder = decoder
+        encoder.allowsOpaqueWrappers = true
         let seconds = date.timeIntervalSinceReferenceDate
         #expect(try encoder.encode(Opaque(seconds)) == encoder.encode(seconds))
-        #expect(try decoder.decode(Opaque<Double>.self, from: [5]).value() == 5)
-        encoder.allowsOpaqueWrappers = false
-        decoder.allowsOpaqueWrappers = false
+        #expect(try trusting.decode(Opaque<Double>.self, from: [5]).value() == 5)
+        encoder = self.encoder
         #expect(throws: EncodingError.self) { try encoder.encode([Opaque(date)]) }
         #expect(throws: DecodingError.self) { try decoder.decode(Opaque<Date>.self, from: [5]) }
         #expect(throws: DecodingError.self) { try decoder.decode(Wrapper<Date>.self, from: [5]) }
@@ -242,6 +251,8 @@ struct MessagePackExactnessTests {
                 try date == .distantFuture ? 0.5.encode(to: encoder) : date.encode(to: encoder)
             }
         }
+        var encoder = encoder
+        encoder.allowsOpaqueWrappers = true
         let bytes = try encoder.encode([Expiry(date: .distantFuture), Expiry(date: date), Expiry(date: date)])
         #expect(try bytes == [0x93] + encoder.encode(0.5) + encoder.encode([date, date]).dropFirst())
     }

@@ -20,7 +20,8 @@ struct MessagePackInteroperableTests {
         #expect(try written(Date(timeIntervalSinceReferenceDate: 5), .standard) == .double(5))
         #expect(try written(Data([1, 2]), .standard) == .array([.integer(1), .integer(2)]))
         #expect(try written([7: true], .standard) == .map([.init(.string("7"), .boolean(true))]))
-        #expect(try MessagePackDecoder().decode(Date.self, from: [5]).timeIntervalSinceReferenceDate == 5)
+        #expect(
+            try MessagePackDecoder(.standard).decode(from: [5]) == Date(timeIntervalSinceReferenceDate: 5))
     }
 
     @Test(

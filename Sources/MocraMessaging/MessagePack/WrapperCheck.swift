@@ -36,7 +36,8 @@ struct WrapperCheck {
                 }
                 isFinal = false
             case .unchanged(.number(let seconds)) where contents.dates[seconds] != nil:
-                throw refusal(MessagePackMode.numberAdvice)
+                guard settings.readsDatesFromNumbers else { throw refusal(MessagePackMode.numberAdvice) }
+                throw refusal("Date(from:) would count the number from 2001, and allowsOpaqueWrappers is off")
             case .unchanged(.halves(let high, let low))
             where contents.durations.contains(Duration(high: high, low: low)):
                 guard settings.mode.isSerde else { throw refusal(Duration.serdeAdvice) }
