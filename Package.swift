@@ -237,7 +237,7 @@ let package = Package(
         .target(
             name: "MocraExtraction",
             dependencies: [
-                "MocraSupport", "CMocraHTML", "CMocraJSON", "CMocraContent", "MocraContent", "CMocraOS",
+                "MocraSupport", "CMocraHTML", "CMocraJSON", "MocraContent", "CMocraOS",
 
                 "CPCRE2", "MocraJSON", "MocraXPath",
                 .product(name: "RawStructuredFieldValues", package: "swift-http-structured-headers"),
@@ -390,7 +390,7 @@ let package = Package(
         ),
         .testTarget(
             name: "CMocraContentTests",
-            dependencies: ["MocraContent", "CMocraContent", "CMocraHTML", "TestSupport"],
+            dependencies: ["MocraContent", "CMocraHTML", "TestSupport"],
             swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraMessagingTests",

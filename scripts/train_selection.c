@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "mocra_content_write.h"
 #include "selection/select_choice.h"
 #include "selection/select_model.h"
 
@@ -120,16 +119,14 @@ uint32_t page_vary(const page *original, uint32_t seed, uint8_t *rows, uint32_t 
     return count;
 }
 
+// In train_selection.swift.
+size_t write_text(const mocra_html_tree *tree, const uint8_t *keep, uint8_t *out, size_t capacity);
+
 // Writes the text that the blocks' probabilities lead to, up to `capacity` bytes.
 size_t page_text(const page *page, float *probabilities, bool is_precise, uint8_t *out, size_t capacity) {
     uint8_t *keep = calloc(page->tree.count, 1);
-    mocra_content_options options = {.format = MOCRA_CONTENT_TEXT, .keep = keep};
-    mocra_content_output text;
-    require(keep != NULL && mocra_select_choose(&page->layout, probabilities, is_precise, keep) >= 0 &&
-            mocra_content_write(&page->tree, &options, &text) == 0);
-    size_t length = text.length < capacity ? text.length : capacity;
-    if (length > 0) memcpy(out, text.data, length);
-    free(text.data);
+    require(keep != NULL && mocra_select_choose(&page->layout, probabilities, is_precise, keep) >= 0);
+    size_t length = write_text(&page->tree, keep, out, capacity);
     free(keep);
 
     return length;

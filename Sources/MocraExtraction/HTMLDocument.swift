@@ -1,4 +1,5 @@
 internal import CMocraHTML
+internal import MocraContent
 public import MocraFastPath
 internal import MocraXPath
 internal import Synchronization

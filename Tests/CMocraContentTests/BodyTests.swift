@@ -1,5 +1,5 @@
 // Main-content selection finds a page's body text and keeps all of its parts.
-import CMocraContent
+import MocraContent
 import Testing
 
 private let prose = """

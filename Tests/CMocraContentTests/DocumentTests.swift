@@ -1,6 +1,5 @@
 // PDFs and Markdown documents.
-import CMocraContent
-import Glibc
+import MocraContent
 import TestSupport
 import Testing
 
@@ -27,22 +26,19 @@ private func page(_ blocks: String...) -> String {
 
 private struct Converted {
     private(set) var html = ""
-    private(set) var pages = mocra_content_pages()
+    private(set) var pages = (total: 0, withoutText: 0)
 
     init(_ input: String, isPDF: Bool = true) {
         let bytes = Array(input.utf8)
         let guarded = GuardedBytes(capacity: bytes.count + 1)
         (html, pages) = unsafe guarded.with(bytes, .beforeGuard) { data, count in
-            var output = unsafe mocra_content_output()
-            var pages = mocra_content_pages()
-            let result =
-                unsafe isPDF
-                ? mocra_content_pdf_as_html(data, count, &output, &pages)
-                : mocra_content_markdown_links(data, count, &output)
-            precondition(result == 0, "no memory for a document")
-            defer { unsafe free(output.data) }
-            let written = unsafe UnsafeBufferPointer(start: output.data, count: output.length)
-            return unsafe (String(decoding: written, as: UTF8.self), pages)
+            let source = unsafe UnsafeBufferPointer(start: data, count: count)
+            guard isPDF else {
+                let anchors = MarkdownLinkScanner.anchors(of: unsafe source.span)
+                return (String(decoding: anchors, as: UTF8.self), (0, 0))
+            }
+            let text = PDFText(layout: unsafe source.span)
+            return (text.html, (text.pageCount, text.textlessPageCount))
         }
     }
 }
@@ -99,7 +95,7 @@ struct DocumentTests {
         let pages = page(block(x: 50, y: 50, "Cover")) + page() + page()
         let document = Converted("<title>Fares</title>\n" + pages)
         #expect(document.html == "<title>Fares</title><p>Cover")
-        #expect(document.pages.total == 3 && document.pages.without_text == 2)
+        #expect(document.pages.total == 3 && document.pages.withoutText == 2)
         #expect(Converted("<title>fares.docx</title>\n" + pages).html == "<p>Cover")
     }
 

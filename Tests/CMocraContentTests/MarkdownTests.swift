@@ -1,4 +1,4 @@
-import CMocraContent
+import MocraContent
 import Testing
 
 struct MarkdownTests {
@@ -13,7 +13,7 @@ struct MarkdownTests {
             ("<dl><dt>term<dd>meaning</dl>", "**term**\n\nmeaning"),
         ])
     func blocks(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == expected)
+        #expect(WrittenPage(.markdown, html).text == expected)
     }
 
     @Test(
@@ -28,7 +28,7 @@ struct MarkdownTests {
             ("<ul><li><pre>a\n\n b</pre></ul>", "- ```\n  a\n\n   b\n  ```"),
         ])
     func lists(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == expected)
+        #expect(WrittenPage(.markdown, html).text == expected)
     }
 
     @Test(
@@ -53,7 +53,7 @@ struct MarkdownTests {
             ("<table role=presentation><tr><td>a<td>b<tr><td>c", "a\n\nb\n\nc"),
         ])
     func tables(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == expected)
+        #expect(WrittenPage(.markdown, html).text == expected)
     }
 
     @Test(
@@ -89,7 +89,7 @@ struct MarkdownTests {
             ("<code>`a</code> <kbd>b</kbd> <code>c<b>*</b></code>", "`` `a `` `b` `c*`"),
         ])
     func code(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == expected)
+        #expect(WrittenPage(.markdown, html).text == expected)
     }
 
     @Test(
@@ -105,7 +105,7 @@ struct MarkdownTests {
             ("<del>9</del> 10<sup>2</sup>", "~~9~~ 10<sup>2</sup>"),
         ])
     func emphasis(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == expected)
+        #expect(WrittenPage(.markdown, html).text == expected)
     }
 
     @Test(
@@ -126,7 +126,7 @@ struct MarkdownTests {
             ("a<img src='data:,x'><img src=/p width=1 height=1>", "a"),
         ])
     func links(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == expected)
+        #expect(WrittenPage(.markdown, html).text == expected)
     }
 
     @Test(
@@ -154,7 +154,7 @@ struct MarkdownTests {
             ("\\(a\\)", "\\\\(a\\\\)"),
         ])
     func math(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == expected)
+        #expect(WrittenPage(.markdown, html).text == expected)
     }
 
     @Test(
@@ -173,6 +173,6 @@ struct MarkdownTests {
             ("<h1>C# a #</h1>", "# C# a \\#"),
         ])
     func escaping(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == expected)
+        #expect(WrittenPage(.markdown, html).text == expected)
     }
 }

@@ -1,5 +1,5 @@
 // Meaning that a page conveys only visually is preserved in each output format.
-import CMocraContent
+import MocraContent
 import Testing
 
 struct MeaningTests {
@@ -16,7 +16,7 @@ struct MeaningTests {
             ("har&shy;bour", "harbour"),
         ])
     func text(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_TEXT, html).text == expected)
+        #expect(WrittenPage(.text, html).text == expected)
     }
 
     @Test(
@@ -62,13 +62,13 @@ struct MeaningTests {
             ("Please <a href='/?do=edit'>edit</a> it", "Please [edit](https://e.org/?do=edit) it"),
         ])
     func markdown(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == expected)
+        #expect(WrittenPage(.markdown, html).text == expected)
     }
 
     @Test("clean HTML keeps line breaks and strikethrough set by CSS, and links to audio")
     func html() {
         let page = "<p style='white-space:pre-wrap'>a\n<b class=line-through>b</b> <audio src=/c.mp3></audio>"
         let expected = "<p>a<br><b><s>b</s></b> <a href=\"https://e.org/c.mp3\">Audio</a></p>"
-        #expect(WrittenPage(MOCRA_CONTENT_HTML, page).text == expected)
+        #expect(WrittenPage(.html, page).text == expected)
     }
 }

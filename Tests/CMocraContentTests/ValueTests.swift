@@ -1,5 +1,5 @@
 // Conversion must not change what a page says.
-import CMocraContent
+import MocraContent
 import Testing
 
 struct ValueTests {
@@ -19,8 +19,8 @@ struct ValueTests {
             ("<div class=gutter>25</div><p>litres", "25\n\nlitres", "25\n\nlitres"),
         ])
     func neighboursStayApart(html: String, markdown: String, text: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == markdown)
-        #expect(WrittenPage(MOCRA_CONTENT_TEXT, html).text == text)
+        #expect(WrittenPage(.markdown, html).text == markdown)
+        #expect(WrittenPage(.text, html).text == text)
     }
 
     @Test(
@@ -37,7 +37,7 @@ struct ValueTests {
             ("<ol start=-1><li>a<li>b</ol>", "- -1\\. a\n\n0. b"),
         ])
     func listMarkersStayTrue(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == expected)
+        #expect(WrittenPage(.markdown, html).text == expected)
     }
 
     @Test(
@@ -57,8 +57,8 @@ struct ValueTests {
         ])
     func cellsKeepTheirValues(rows: String, markdown: String, text: String) {
         let html = "<table><tr><th>a<th>b" + rows
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == "| a | b |\n| --- | --- |\n" + markdown)
-        #expect(WrittenPage(MOCRA_CONTENT_TEXT, html).text == "a\tb\n" + text)
+        #expect(WrittenPage(.markdown, html).text == "| a | b |\n| --- | --- |\n" + markdown)
+        #expect(WrittenPage(.text, html).text == "a\tb\n" + text)
     }
 
     @Test(
@@ -82,7 +82,7 @@ struct ValueTests {
             ),
         ])
     func tablesKeepTheirRows(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == expected)
+        #expect(WrittenPage(.markdown, html).text == expected)
     }
 
     @Test(
@@ -100,7 +100,7 @@ struct ValueTests {
                 + "<div class=line><code>  *b*</code></div></div></table>",
         ])
     func codeIsCodeInAnyMarkup(html: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == "```\nif a:\n  *b*\n```")
+        #expect(WrittenPage(.markdown, html).text == "```\nif a:\n  *b*\n```")
     }
 
     @Test(
@@ -117,6 +117,6 @@ struct ValueTests {
             ),
         ])
     func otherMarkup(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_MARKDOWN, html).text == expected)
+        #expect(WrittenPage(.markdown, html).text == expected)
     }
 }

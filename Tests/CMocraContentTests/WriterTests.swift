@@ -1,7 +1,7 @@
-import CMocraContent
+import MocraContent
 import Testing
 
-private let writtenFormats = [MOCRA_CONTENT_TEXT, MOCRA_CONTENT_MARKDOWN, MOCRA_CONTENT_HTML]
+private let writtenFormats = WrittenContent.Format.allCases
 
 struct WriterTests {
     @Test(
@@ -22,7 +22,7 @@ struct WriterTests {
             ("", ""),
         ])
     func plainText(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_TEXT, html).text == expected)
+        #expect(WrittenPage(.text, html).text == expected)
     }
 
     @Test(
@@ -51,37 +51,37 @@ struct WriterTests {
             ("<math alttext='a<b'></math>", "<span class=\"math\">\\(a&lt;b\\)</span>"),
         ])
     func cleanHTML(html: String, expected: String) {
-        #expect(WrittenPage(MOCRA_CONTENT_HTML, html).text == expected)
+        #expect(WrittenPage(.html, html).text == expected)
     }
 
     @Test(arguments: writtenFormats)
-    func invalidUTF8IsReplacedInConvertedContent(format: mocra_content_format) {
+    func invalidUTF8IsReplacedInConvertedContent(format: WrittenContent.Format) {
         let page = WrittenPage(format, bytes: [0x61, 0xff, 0x62, 0xe2, 0x82])
         #expect(page.bytes == Array("a\u{fffd}b\u{fffd}\u{fffd}".utf8))
     }
 
     @Test(
         "converted content is truncated at its size limit when a long base URL inflates its links",
-        arguments: [MOCRA_CONTENT_MARKDOWN, MOCRA_CONTENT_HTML])
-    func aLongBaseURLReachesTheLimit(format: mocra_content_format) {
+        arguments: [WrittenContent.Format.markdown, .html])
+    func aLongBaseURLReachesTheLimit(format: WrittenContent.Format) {
         let html = Array(String(repeating: "<p><a href=/>a</a>", count: 1000).utf8)
         let page = WrittenPage(
             format, bytes: html, base: "https://e.org/" + String(repeating: "b", count: 10_000))
-        let limit = Int(MOCRA_CONTENT_OUTPUT_BYTES_BASE) + Int(MOCRA_CONTENT_OUTPUT_GROWTH_MAX) * html.count
+        let limit = WrittenContent.bytesMax(forSource: html.count)
         #expect(page.isCut)
         #expect((limit / 2...limit).contains(page.bytes.count))
     }
 
     @Test("deeply nested blockquotes are flattened to sixteen levels in Markdown")
     func deeplyNestedQuotesAreFlattenedToSixteenLevelsInMarkdown() {
-        let page = WrittenPage(MOCRA_CONTENT_MARKDOWN, String(repeating: "<blockquote>", count: 10_000) + "a")
+        let page = WrittenPage(.markdown, String(repeating: "<blockquote>", count: 10_000) + "a")
         #expect(page.text == String(repeating: "> ", count: 16) + "a")
     }
 
     @Test("huge colspan and rowspan values do not inflate a table's Markdown")
     func spansDoNotMultiplyTheOutput() {
         let html = "<table>" + String(repeating: "<tr><td colspan=200 rowspan=1000>a<td>b", count: 1000)
-        let page = WrittenPage(MOCRA_CONTENT_MARKDOWN, html)
+        let page = WrittenPage(.markdown, html)
         #expect(page.text == "| | |\n| --- | --- |" + String(repeating: "\n| a | b |", count: 1000))
     }
 }

@@ -1,5 +1,4 @@
-internal import CMocraContent
-internal import Glibc
+internal import MocraContent
 package import MocraFastPath
 
 /// A PDF or office document as HTML.
@@ -13,16 +12,11 @@ package struct ConvertedDocument: Sendable {
 
     /// From the output of `pdftotext -bbox-layout`.
     init(pdfLayout layout: [UInt8]) {
-        var output = unsafe mocra_content_output()
-        var pages = mocra_content_pages()
-        let result = unsafe mocra_content_pdf_as_html(layout, layout.count, &output, &pages)
-        precondition(result == 0, "no memory for the text of a PDF")
-        defer { unsafe free(output.data) }
-        let bytes = unsafe UnsafeBufferPointer(start: output.data, count: output.length)
-        html = unsafe String(decoding: bytes, as: UTF8.self)
+        let text = PDFText(layout: layout.span)
+        html = text.html
         titleSelector = "title::text"
-        pageCount = Int(pages.total)
-        textlessPageCount = Int(pages.without_text)
+        pageCount = text.pageCount
+        textlessPageCount = text.textlessPageCount
     }
 
     /// From the output of `pandoc --standalone`, which invents a `title` element where there is no title.

@@ -1,4 +1,5 @@
 internal import CMocraHTML
+internal import MocraContent
 import MocraFastPath
 
 extension HTMLDocument {

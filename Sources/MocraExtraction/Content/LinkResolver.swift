@@ -1,3 +1,4 @@
+internal import MocraContent
 import MocraFastPath
 
 /// Makes the links in a page's content absolute.
@@ -17,33 +18,24 @@ final class LinkResolver {
         (try? WebURL(reference, base: base, queryEncoding: queryEncoding))?.href
     }
 
-    /// Writes the URL if it fits, and returns its length. Returns 0 for a link to leave out.
-    func resolve(_ reference: UnsafeBufferPointer<UInt8>, into out: UnsafeMutableBufferPointer<UInt8>) -> Int
-    {
-        let text = unsafe reference.span
-        if let plain = PlainReference(0..<text.count, in: text, base: plainBase),
-            unsafe reference[Int(plain.end)...].allSatisfy(Self.isPlainInFragment)
+    /// Appends the URL, or nothing for a link to leave out.
+    func resolve(_ reference: Span<UInt8>, into out: inout TextBuffer) {
+        if let plain = PlainReference(0..<reference.count, in: reference, base: plainBase),
+            (Int(plain.end)..<reference.count).allSatisfy({ Self.isPlainInFragment(reference[$0]) })
         {
-            let (prefix, rest) = unsafe (
-                plainBase.bytes[..<Int(plain.prefixCount)], reference[Int(plain.start)...]
-            )
-            let length = unsafe prefix.count + rest.count
-            if length <= out.count {
-                _ = unsafe out.update(fromContentsOf: prefix)
-                _ = unsafe out[prefix.count...].update(fromContentsOf: rest)
-            }
-            return length
+            let prefix: [UInt8] = plainBase.bytes
+            out.append(prefix.span.extracting(first: Int(plain.prefixCount)))
+            out.append(reference.extracting(droppingFirst: Int(plain.start)))
+        } else if let url = try? WebURL(utf8: reference, base: base, queryEncoding: queryEncoding) {
+            let href: String = url.href
+            out.append(href.utf8Span.span)
+        } else {
+            let other = String(decoding: reference.indices.map { reference[$0] }, as: UTF8.self)[...].trimmed
+            // The writer itself drops schemes such as javascript:.
+            guard PageAsset.foreignScheme(of: other) != nil else { return }
+            let bytes: [UInt8] = other.utf8.filter { $0 >= 0x20 }
+            out.append(bytes.span)
         }
-        if let url = try? WebURL(utf8: text, base: base, queryEncoding: queryEncoding) {
-            if url.href.utf8.count <= out.count { _ = unsafe out.update(fromContentsOf: url.href.utf8) }
-            return url.href.utf8.count
-        }
-        let other = unsafe String(decoding: reference, as: UTF8.self)[...].trimmed
-        // The writer itself drops schemes such as javascript:.
-        guard PageAsset.foreignScheme(of: other) != nil else { return 0 }
-        let bytes = other.utf8.filter { $0 >= 0x20 }
-        if bytes.count <= out.count { _ = unsafe out.update(fromContentsOf: bytes) }
-        return bytes.count
     }
 
     /// Source: URL Standard, the fragment percent-encode set.

@@ -1,5 +1,4 @@
-internal import CMocraContent
-internal import Glibc
+internal import MocraContent
 package import MocraFastPath
 
 /// Finds the links of a Markdown response.
@@ -16,17 +15,8 @@ package enum MarkdownLinks {
 
     /// Converts the body's links to HTML anchors, and scans those as a page. Complexity: O(n).
     package static func scan(_ body: RawSpan, url: WebURL, charset: String?) -> PageScan {
-        let anchors: [UInt8] = unsafe body.withUnsafeBytes { unsafe anchorElements(of: $0) }
+        let anchors: [UInt8] = MarkdownLinkScanner.anchors(of: Span(_bytes: body))
         return unsafe HTMLExtractor.scan(
             anchors.span.bytes, documentURL: url, charset: charset ?? "utf-8", isXML: false)
-    }
-
-    private static func anchorElements(of body: UnsafeRawBufferPointer) -> [UInt8] {
-        var output = unsafe mocra_content_output()
-        let result = unsafe mocra_content_markdown_links(
-            body.baseAddress?.assumingMemoryBound(to: UInt8.self), body.count, &output)
-        precondition(result == 0, "no memory for the links of a page")
-        defer { unsafe free(output.data) }
-        return unsafe Array(UnsafeBufferPointer(start: output.data, count: output.length))
     }
 }

@@ -1,4 +1,4 @@
-internal import CMocraContent
+internal import MocraContent
 import MocraFastPath
 
 /// A file that a page or a style sheet embeds.
@@ -19,13 +19,7 @@ package struct PageAsset: Sendable, Hashable {
     static let nestingMax: Int = 4
 
     /// The attributes from which Markdown takes an image's URL.
-    private static let imageAttributes: [String] = {
-        var names: [String] = []
-        while let name = unsafe mocra_content_image_attribute(names.count) {
-            names.append(unsafe String(cString: name))
-        }
-        return names
-    }()
+    private static let imageAttributes: [String] = imageAttributeNames.map(\.description)
 
     /// The assets of a page or an SVG file in document order, with repeats.
     package static func all(in document: HTMLDocument) -> [PageAsset] {

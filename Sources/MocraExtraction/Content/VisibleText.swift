@@ -1,5 +1,5 @@
-internal import CMocraContent
 internal import CMocraHTML
+internal import MocraContent
 
 /// The text and references that a reader finds in a page's main region, or anywhere in an XML document.
 ///
@@ -99,7 +99,7 @@ private struct RegionReader {
     ]
 
     private let document: HTMLDocument
-    /// The next four arrays are indexed by node. `selected` is the mask from `mocra_content_select`.
+    /// The next four arrays are indexed by node. `selected` is the mask of the main content.
     private var roles: [Role]
     private var isInRegion: [Bool]
     private var selected: [UInt8]
@@ -109,7 +109,6 @@ private struct RegionReader {
     private var placeCount: Int = 0
     private var isBetweenBlocks: Bool = true
     private var code = CodeLines()
-    private var label = [UInt8](repeating: 0, count: Int(MOCRA_CONTENT_LABEL_BYTES_MAX))
     private(set) var text = CollapsedText()
     private(set) var references: [String] = []
     private(set) var marks: [String] = []
@@ -169,7 +168,7 @@ private struct RegionReader {
         guard !node.is_text else { return false }
         switch roles[Int(number)] {
         case .ignored: return true
-        case .hidden where selected[Int(number)] != UInt8(MOCRA_CONTENT_KEEP_HIDDEN): return true
+        case .hidden where selected[Int(number)] != ContentSelection.keptHidden: return true
         // Selected main content stays, because its wrapper can have a class such as `sidebar`.
         case .surrounding where selected[Int(number)] == 0: return true
         default: break
@@ -232,16 +231,12 @@ private struct RegionReader {
             style.insert(.preformatted)
             code = CodeLines()
         }
-        let tree = unsafe document.tree
-        if unsafe mocra_content_is_struck(tree, number) { style.insert(.struck) }
+        let (isStruck, label) = document.withTree { ($0.isStruck(number), $0.iconLabel(of: number)) }
+        if isStruck { style.insert(.struck) }
         styles[Int(number)] = style
         if element == MOCRA_HTML_TD || element == MOCRA_HTML_LI { placeCount += 1 }
-        guard !style.contains(.preformatted) else { return }
-        let length = unsafe mocra_content_icon_label(tree, number, &label)
-        if length > 0 {
-            let place = "\(placeCount)\(isBetweenBlocks ? "+" : "")"
-            marks.append("<icon \(place)> " + String(decoding: label[..<length], as: UTF8.self))
-        }
+        guard let label, !style.contains(.preformatted) else { return }
+        marks.append("<icon \(placeCount)\(isBetweenBlocks ? "+" : "")> \(label)")
     }
 
     private mutating func addStyle(of node: mocra_html_node) {
