@@ -1,17 +1,5 @@
 // Reduces a byline to the names in it.
 
-/// The words that introduce a name. Those that list languages are ambiguous: they are also names or ordinary
-/// words.
-private let leads: [_ of (word: StaticString, languages: StaticString)] = [
-    ("by", ""), ("author", ""), ("authors", ""), ("autor", ""), ("autora", ""), ("autore", ""),
-    ("autorin", ""),
-    ("auteur", ""), ("autrice", ""), ("författare", ""), ("forfatter", ""), ("yazar", ""), ("penulis", ""),
-    ("Автор", ""), ("автор", ""), ("作者", ""), ("著者", ""), ("執筆者", ""), ("글쓴이", ""), ("بقلم", ""),
-    ("מאת", ""),
-    ("von", "de"), ("par", "fr"), ("por", "es pt gl"), ("di", "it"), ("door", "nl"), ("av", "sv no nb nn"),
-    ("af", "da"), ("przez", "pl"), ("oleh", "id ms"), ("per", "ca"), ("de", "ro"),
-]
-
 extension Span<UInt8> {
     /// Empty if the byline has none.
     @_lifetime(copy self)
@@ -43,25 +31,18 @@ extension Span<UInt8> {
 
     /// `isByline` is set if the markup declares the text to be a byline.
     private func afterLead(language: Bytes, isByline: Bool) -> Range<Int> {
-        // The participles that may come before a lead.
-        let participle = prefixLength(among: [
-            "written ", "posted ", "published ", "submitted ", "started ", "reviewed ", "words ", "story ",
-            "article ",
-            "post ", "geschrieben ", "verfasst ", "écrit ", "Écrit ", "publié ", "rédigé ", "escrito ",
-            "publicado ",
-            "postado ", "scritto ", "pubblicato ", "geschreven ", "skrivet ", "skrevet ", "napisane ",
-            "ditulis ",
-            "scris ",
-        ])
-        let start = participle ?? 0
-        for index in leads.indices where hasPrefix(leads[index].word, at: start) {
-            let (word, languages) = leads[index]
-            guard let rest = afterColon(at: start + word.utf8CodeUnitCount) else { continue }
-            if languages.utf8CodeUnitCount == 0 || participle != nil { return rest }
+        var lead = firstWord()
+        var start = 0
+        if lead.isParticiple, self[orZero: lead.count] == " " {
+            start = lead.count + 1
+            lead = dropFirst(start).firstWord()
+        }
+        if let languages = lead.languagesAsLead, let rest = afterColon(at: start + lead.count) {
+            if languages.utf8CodeUnitCount == 0 || start > 0 { return rest }
             // "Di Stefano" and "Per Olsson" are names, but "di Mario Rossi" and a lone "Por" are not.
             let words = extracting(rest).wordCount
             if isByline {
-                let isNameToo = word.utf8CodeUnitCount == 2 || hasPrefix("per")
+                let isNameToo = lead.count == 2 || lead.equals("per")
                 if words == 0 || !isNameToo || (words > 1 && first.isSmallLetter) { return rest }
             } else if words != 1, language.count == 2 || language[orZero: 2] == "-",
                 Bytes(languages).firstIndex(of: language.prefix(2)) != nil
@@ -70,6 +51,46 @@ extension Span<UInt8> {
             }
         }
         return (isByline ? prefixLength(among: ["文/"]) ?? 0 : 0)..<count
+    }
+
+    /// 0xef begins a wide colon.
+    @_lifetime(copy self)
+    private func firstWord() -> Bytes { prefix { $0 != " " && $0 != ":" && $0 != 0xef } }
+
+    /// Nil unless the word introduces a name. One that lists languages is ambiguous: it is also a name or an
+    /// ordinary word.
+    private var languagesAsLead: StaticString? {
+        switch self {
+        case "by", "author", "authors", "autor", "autora", "autore", "autorin", "auteur", "autrice",
+            "författare",
+            "forfatter", "yazar", "penulis", "Автор", "автор", "作者", "著者", "執筆者", "글쓴이", "بقلم", "מאת":
+            ""
+        case "von": "de"
+        case "par": "fr"
+        case "por": "es pt gl"
+        case "di": "it"
+        case "door": "nl"
+        case "av": "sv no nb nn"
+        case "af": "da"
+        case "przez": "pl"
+        case "oleh": "id ms"
+        case "per": "ca"
+        case "de": "ro"
+        default: nil
+        }
+    }
+
+    /// Whether the word may come before a lead.
+    private var isParticiple: Bool {
+        switch self {
+        case "written", "posted", "published", "submitted", "started", "reviewed", "words", "story",
+            "article",
+            "post", "geschrieben", "verfasst", "écrit", "Écrit", "publié", "rédigé", "escrito", "publicado",
+            "postado", "scritto", "pubblicato", "geschreven", "skrivet", "skrevet", "napisane", "ditulis",
+            "scris":
+            true
+        default: false
+        }
     }
 
     /// What follows the colon or space at a position; nil if the word goes on there.

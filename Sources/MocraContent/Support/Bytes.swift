@@ -107,7 +107,7 @@ extension Span<UInt8> {
 
     @inline(__always)
     func equals(_ word: StaticString) -> Bool {
-        count == word.utf8CodeUnitCount && matches(Bytes(word), at: 0)
+        count == word.utf8CodeUnitCount && hasPrefix(word)
     }
 
     @inline(__always)
@@ -137,7 +137,13 @@ extension Span<UInt8> {
 
     @inline(__always)
     func contains<let n: Int>(anyOf words: [n of StaticString]) -> Bool {
-        for index in 0..<n where contains(words[index]) { return true }
+        for at in indices {
+            // Setting the bit for lower case leaves one comparison for each word.
+            let byte = self[at] | 0x20
+            for index in 0..<n where byte == Bytes(words[index]).first | 0x20 {
+                if matches(Bytes(words[index]), at: at) { return true }
+            }
+        }
         return false
     }
 
