@@ -104,6 +104,7 @@ struct ClusterConfigurationTests {
         ("\(raft)heartbeat_interval_ms = \"1s\"", "m:3: raft.heartbeat_interval_ms: found \"1000\""),
         ("\(raft)election_timeout_ms = 10000", "m:1: raft.lease_ms: found \"10000\", accepted: more than"),
         ("\(raft)voters = 4", "m:3: raft.voters: found \"4\", accepted: 3, 5 or 7"),
+        ("\(raft)max_command_version = 7", "m:3: raft.max_command_version: found 7, accepted: 8 to 255"),
         ("\(raft)enabled = false\n[cache]\nbackend = \"raft_rocksdb\"", "m:5: cache.backend"),
         ("[channel_config]\nbackend = \"nats\"", "m:2: channel_config.backend: found \"nats\""),
         ("[channel_config]\nbackend = \"rocksdb\"\n\(kafka)", "m:2: channel_config.backend"),

@@ -3,15 +3,18 @@ import MocraFastPath
 
 /// Finds elements in the XML that AWS services return.
 struct XMLText {
+    /// Nil for a body that is not XML, or is cut off.
     private let document: HTMLDocument?
 
     init(_ bytes: [UInt8]) {
+        let faults = ExtractionFaults()
         // The document has no links to resolve, so any URL will do.
-        document = (try? WebURL("https://aws.invalid/")).map {
+        let parsed = (try? WebURL("https://aws.invalid/")).map {
             unsafe HTMLDocument(
                 bytes.span.bytes, url: $0, contentType: .parse("application/xml; charset=utf-8"),
-                faults: ExtractionFaults())
+                faults: faults)
         }
+        document = parsed?.isXML == true && faults.warnings.isEmpty ? parsed : nil
     }
 
     /// The text of the first element with this name.
