@@ -16,10 +16,20 @@ enum MachineChecks {
     }
 
     static func check(_ source: SourceText) -> [Violation] {
-        guard isMachine(source) else { return [] }
+        guard isMachine(source) else { return changesToHosts(source) }
         return source.violations(rule, in: source.code) { line in
             source.language == .swift ? swiftFault(line) : cFault(line)
         } + forbiddenIncludes(source)
+    }
+
+    /// Finds assignments and `inout` uses. Swift cannot hide a setter from all but a type's own files.
+    private static func changesToHosts(_ source: SourceText) -> [Violation] {
+        guard source.isIn("Sources/MocraEngine") else { return [] }
+        return source.violations(rule, in: source.code) { line in
+            guard line.contains("frontier.hosts") else { return nil }
+            let change = /frontier\.hosts\S* [-+]?= |&[\w$.]*frontier\.hosts|frontier\.hosts\S*\.abandon\(/
+            return line.contains(change) ? "only FrontierMachine changes its hosts: add an event" : nil
+        }
     }
 
     private static let swiftModules: Set = [
@@ -52,6 +62,9 @@ enum MachineChecks {
             }
             if calls.contains(identifier.name), identifier.isFreeCall {
                 return "a machine does not call \(identifier.name)"
+            }
+            if identifier.name == "now", identifier.before == ".", identifier.after == "(" {
+                return "time arrives as input, not by now()"
             }
             let isChance = identifier.name == "random" || identifier.name == "randomElement"
             if identifier.name == "shuffled" || identifier.name == "shuffle" || isChance,

@@ -452,10 +452,10 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
 
     /// As `furtherRobotsRetry`, after a network error. By default, only an origin that has responded before
     /// gets one.
-    mutating func robotsRetry(after failure: FetchFailure, _ ticket: RobotsTicket, startedAt: LoopInstant)
-        -> OriginRobotsMachine.Step?
-    {
-        let (host, now) = (hostIndex(of: ticket.url), LoopInstant.now())
+    mutating func robotsRetry(
+        after failure: FetchFailure, _ ticket: RobotsTicket, startedAt: LoopInstant, at now: LoopInstant
+    ) -> OriginRobotsMachine.Step? {
+        let host = hostIndex(of: ticket.url)
         let isAwaited = ticket.hasFailedWithStatus || sites.hasPatience && !ticket.isRefresh
         guard failure.isRetryable, isAwaited else { return nil }
         sites.failed(host, &hosts[host], failure, startedAt, isNewPage: false)

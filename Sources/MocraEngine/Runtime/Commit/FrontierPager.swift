@@ -190,7 +190,7 @@ struct FrontierPager {
         }
         if !readings.isEmpty { query.readings += readings }
         guard !isQuerying, !query.isEmpty || !frontier.hosts.namesToLoad.isEmpty else { return }
-        swap(&query.hosts, &frontier.hosts.namesToLoad)
+        query.hosts = frontier.takeNamesToLoad()
         query.countsPages = frontier.limits.maxPagesPerHost != nil && politeness.restartedAt != nil
         isQuerying = true
         durable.read(query, for: lane)

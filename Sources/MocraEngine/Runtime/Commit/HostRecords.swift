@@ -60,15 +60,8 @@ struct HostRecords {
     mutating func loaded(_ site: StoredSite, of name: String, _ frontier: inout LaneFrontier) {
         pauses[name] = site.pause
         guard let host = frontier.hosts.indicesByName[name[...]] else { return }
-        if site.hasServed {
-            frontier.hosts[host].served = FailureBudget.provenPages
-            frontier.hosts[host].hasResponded = true
-        }
         for verdict in site.mirrors { mirrors?.restore(verdict) }
-        for (home, rules) in site.fallbacks(for: agent, at: .now()) {
-            let origin = frontier.hosts[host].originIndex(of: home, obeysRobots: true)
-            frontier.hosts[host].origins[origin].robotsMemory.restore(rules)
-        }
+        frontier.restore(host, hasServed: site.hasServed, robots: site.fallbacks(for: agent, at: .now()))
     }
 
     /// Takes the rows of a host and its domain from the store, or their absence.
@@ -112,7 +105,7 @@ struct HostRecords {
             }
         }
         rows[host.name] = nil
-        frontier.hosts.hasStoredHosts = true
+        frontier.expectStoredHosts()
     }
 }
 

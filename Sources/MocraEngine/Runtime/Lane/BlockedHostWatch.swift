@@ -44,8 +44,8 @@ struct BlockedHostWatch {
         guard let machine = hosts[host], machine.isBlocked else { return nil }
         if machine.isAbandoned {
             let message = "not fetched: the host returned 403 for \(machine.streak) requests in a row"
-            frontier.hosts[host].politeness.abandon(
-                FetchFailure(kind: .http4xx, message: message, isRetryable: false), at: now)
+            frontier.abandonHost(
+                of: id, FetchFailure(kind: .http4xx, message: message, isRetryable: false), at: now)
         }
         return Block(
             pageCount: machine.streak == Machine.blockedAfter ? machine.streak : 1,

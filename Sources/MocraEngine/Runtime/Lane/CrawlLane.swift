@@ -113,8 +113,7 @@ import MocraFastPath
     /// Refuses every queued URL, now and from now on. From any thread.
     nonisolated func withdrawAll() {
         post { lane in
-            lane.queue.frontier.hosts.rules.dropsAll = true
-            lane.queue.frontier.applyRules()
+            lane.queue.frontier.dropAll()
             if !lane.control.isClosing { lane.pump() }
         }
     }

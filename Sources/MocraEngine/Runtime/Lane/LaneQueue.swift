@@ -24,13 +24,13 @@ final class LaneQueue {
             limits.frontier, seenElsewhere: policy.buffersFrontier, restartedAt: politeness.restartedAt,
             places: politeness.addressPlaces, domains: politeness.domains, weights: politeness.weights,
             lane: lane, idleBytesMax: limits.idleHostBytes)
-        frontier.hosts.rules.lists = context.plan.blockLists?.current ?? []
+        frontier.block(by: context.plan.blockLists?.current ?? [])
         frontier.hasOneModule = context.modules.count == 1
         frontier.sites.rateGroups = politeness.rateGroups
         frontier.sites.failureBudget = politeness.failureBudget
         frontier.sites.failureBudget?.role = Self.role(in: context)
         frontier.sites.redirects = politeness.redirects
-        frontier.hosts.hasStoredHosts = politeness.restartedAt != nil
+        if politeness.restartedAt != nil { frontier.expectStoredHosts() }
     }
 
     /// As `FailureBudget.role`. After a resume, only the seeds and the scope know where a host came from.

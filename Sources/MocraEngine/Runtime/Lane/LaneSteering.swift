@@ -54,8 +54,7 @@ struct LaneSteering {
     }
 
     func apply(_ lists: [BlockList], _ frontier: inout LaneFrontier) {
-        frontier.hosts.rules.lists = lists
-        frontier.applyRules()
+        frontier.block(by: lists)
         queue?.recheckHolds(of: nil, &frontier)
         queue?.requeueDeferred(.blocked, of: nil, under: frontier.hosts.rules)
     }

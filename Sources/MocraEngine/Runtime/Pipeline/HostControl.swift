@@ -11,7 +11,7 @@ struct HostControl: Sendable {
 
     /// Reads or changes the host's scheduling state.
     func update<Value: Sendable>(_ change: @Sendable (inout HostMachine) -> Value) -> Value {
-        lane.use { change(&$0.queue.frontier.hosts[$0.queue.frontier.entry(id).host]) }
+        lane.use { $0.queue.frontier.updateHost(of: id, change) }
     }
 
     /// Changes what a later process will know about the host.
@@ -29,11 +29,7 @@ struct HostControl: Sendable {
 
     /// Fails the host's queued URLs.
     func abandon(_ failure: FetchFailure) {
-        lane.use { parts in
-            let host = parts.queue.frontier.entry(id).host
-            parts.queue.frontier.hosts[host].politeness.abandon(failure, at: .now())
-            parts.queue.frontier.reschedule(host)
-        }
+        lane.use { $0.queue.frontier.abandonHost(of: id, failure, at: .now()) }
     }
 }
 

@@ -204,7 +204,9 @@ final class RobotsFetcher {
         } else {
             step = nextStep(ticket, FetchFailure(error), finding.provisional)
             if case .failed(let failure) = step, waitsAtEnd(queue.frontier.sites.failureBudget) {
-                step = queue.frontier.robotsRetry(after: failure, ticket, startedAt: startedAt) ?? step
+                step =
+                    queue.frontier.robotsRetry(after: failure, ticket, startedAt: startedAt, at: .now())
+                    ?? step
             }
         }
         warn(of: step, ticket, reason: error.message)
