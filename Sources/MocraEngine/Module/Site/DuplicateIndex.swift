@@ -116,21 +116,6 @@ struct DuplicateIndex: Sendable {
         if !hash.isEmpty, try store.value(.seen, hash) == owner { batch.delete(.seen, hash) }
     }
 
-    /// The index of version 0.4 has only table `seen`.
-    private static func addMissingOwners(in store: any Store) throws(StoreError) {
-        let mark = Array("owners".utf8)
-        guard try store.value(.meta, mark) == nil else { return }
-        var batch = StoreBatch()
-        try store.scan(.seen, from: [], below: nil, reversed: false) { hash, owner in
-            let name: [UInt8] = unsafe owner.withUnsafeBytes { unsafe Array($0) }
-            let bytes: [UInt8] = unsafe hash.withUnsafeBytes { unsafe Array($0) }
-            batch.put(.meta, key("own", name), bytes)
-            return true
-        }
-        batch.put(.meta, mark, [1])
-        try store.write(batch, durably: false)
-    }
-
     private static func owner(_ url: WebURL) -> [UInt8] { Array(url.fingerprint.description.utf8) }
-    private static func key(_ kind: String, _ name: [UInt8]) -> [UInt8] { Array("\(kind)/".utf8) + name }
+    static func key(_ kind: String, _ name: [UInt8]) -> [UInt8] { Array("\(kind)/".utf8) + name }
 }

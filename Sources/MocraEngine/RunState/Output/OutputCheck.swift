@@ -26,7 +26,7 @@ struct OutputCheck {
     private let home: String
     private let boot: UInt64
     /// Whether a backup or a copy may have taken the files in the directory later than the store.
-    private let ownFilesMayBeAhead: Bool
+    let ownFilesMayBeAhead: Bool
     /// A stream amends its results after they were stored.
     private let amendsItems: Bool
 
@@ -139,9 +139,8 @@ struct OutputCheck {
         guard let sink = sink as? any FileSink else { return }
         let files = sink.files
         var isRecorded = records[name] != nil
-        // An earlier version has stored the position alone.
-        if let stored = position.sinks[name]?.position, stored != record.end?.position {
-            record.end = FileEnd(position: stored, isRotated: files.numbered != nil)
+        if let end = endWithoutRecord(of: name, files, record) {
+            record.end = end
             isRecorded = false
         }
         files.assign(to: "\(opening.run)", end: record.end, parts: parts[name] ?? [])
@@ -219,10 +218,9 @@ struct OutputCheck {
         throws(SinkError)
     {
         let files = (sink as? any FileSink)?.files
-        // An earlier version has stored the position alone.
-        if let files, record.end == nil, let stored = position.sinks[name]?.position {
+        if let files, record.end == nil, let end = endWithoutRecord(of: name, files, record) {
             var known = record
-            known.end = FileEnd(position: stored, isRotated: files.numbered != nil)
+            known.end = end
             if lostFile(of: sink, known) != nil { record = known }
         }
         guard let path = lostFile(of: sink, record) else { return }
@@ -287,9 +285,7 @@ struct OutputCheck {
         let type = String(old.prefix { $0 != ":" }) + ":"
         guard name.hasPrefix(type) else { return false }
         if records[old]?.movedName(old, to: home) == name { return true }
-        // Earlier versions stored no record, and so no relative place.
-        let mayHaveMoved =
-            records[old] == nil && old.split(separator: "/").last == name.split(separator: "/").last
+        let mayHaveMoved = mayHaveMovedWithoutRecord(old, to: name)
         // Closing a database file would release the locks of a node's other runs.
         if let path = (sink as? any DatabaseFileSink)?.databasePath, !home.isEmpty {
             return (mayHaveMoved || !OutputFiles.exists(SinkNames.subject(of: old)))
@@ -304,17 +300,6 @@ struct OutputCheck {
             return false
         }
         return end.digest == 0 ? (try? file.digest()) == record.wholeDigest : (try? file.require(end)) != nil
-    }
-
-    /// `check` still refuses such a file if the run did not write what follows the position.
-    private func reachesPosition(of old: String, _ sink: any Sink) -> Bool {
-        guard !ownFilesMayBeAhead,
-            let files = (sink as? any FileSink)?.files, let stored = position.sinks[old]?.position
-        else { return false }
-        let end = FileEnd(position: stored, isRotated: files.numbered != nil)
-        return [files.path(end.number), files.path(end.number) + ".partial"].contains { path in
-            OutputFiles.exists(path) && (try? ExistingFile(path).size) ?? 0 >= end.length
-        }
     }
 
     /// Whether the last pages of a database file have an item's id, which begins with the run's.

@@ -518,15 +518,7 @@ final class FrontierStore: @unchecked Sendable {
             origins.insert(String(decoding: key.dropFirst(name.utf8.count + 1), as: UTF8.self))
             return true
         }
-        // Version 0.1.0 wrote them all into one row.
-        guard let value = try store.value(.meta, Array(name.utf8)) else { return origins }
-        do {
-            var reader = unsafe RowReader(value.span.bytes)
-            for _ in 0..<(try reader.count()) { origins.insert(try reader.text()) }
-            return origins
-        } catch {
-            throw .corrupt(path: store.path, reason: "meta row \"origins\": \(error)")
-        }
+        return origins.union(try EarlierRows.origins(named: name, in: store))
     }
 
     private func originsName(_ module: Int) -> String {
