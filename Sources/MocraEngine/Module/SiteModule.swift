@@ -314,11 +314,13 @@ struct SitePage: Node, SitemapReadingNode {
         let location =
             response.isSuccess && response.failure == nil
             ? PageForward.target(ofStub: response)?.foldingSpelling.href : nil
-        return .items([
+        var output = NodeOutput.items([
             SiteItem(
                 response, title: response.title, links: response.scan.links.count, location: location,
                 fields: facts)
         ])
+        output.needsReview = location == nil
+        return output
     }
 
     func handleFailure(

@@ -143,7 +143,7 @@ def test_a_preview_gives_its_pages_across_a_resume_but_not_for_a_purpose(lab, se
     assert paths("--resume", "state", "--max-pages", "-") == {seed, "/", "/a"}
     assert paths("--no-state", "--allow-host", "*") == {seed}
     (lab.directory / "items.jsonl").write_text("")
-    assert paths("--no-state", "--purpose", "search") == set()
+    assert paths("--no-state", "--purpose", "search", code=3) == set()
 
 
 def test_a_public_wiki_keeps_its_noindex_pages_out(lab):
@@ -163,7 +163,7 @@ def test_a_sitemap_may_have_any_number_of_entries(lab, storage):
     site = Site(lab, {"/": Reply(f"<urlset>{entries}</urlset>", "text/xml")})
     items, summary = crawl(lab, site, "--include", r"\d/(0|5000\d)$", storage)
     assert items.keys() == {"/", "/0", "/50000", "/50001"} and items["/50001"]["depth"] == 1
-    assert items["/"]["links"] == 50_002 and warnings(summary) == {}
+    assert (items["/"]["links"], warnings(summary)) == (50_002, {})
 
 
 def test_a_long_url_is_fetched_unless_it_has_grown(lab):
