@@ -74,7 +74,7 @@ def test_every_input_has_one_row(lab):
     inputs, site, other = varied_inputs(lab)
     name = write_list(lab, ["# a comment", "", *(text for text, _ in inputs)])
     in_memory = (*LIST[:-2], "--no-state")
-    for flags in (LIST, (*in_memory, "--depth", "0"), (*in_memory, "--select", "heading=css:h1")):
+    for flags in (LIST, (*in_memory, "--depth", "0"), (*in_memory, "--select", "heading=css:title")):
         summary = json.loads(run(lab, "crawl", "--from", name, *flags, *NO_RETRIES, "--json").stdout)
         found = sorted(rows(lab), key=lambda row: row["input_line"])
         assert [(row["input"], outcome(row)) for row in found] == inputs

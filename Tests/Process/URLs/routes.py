@@ -41,7 +41,7 @@ EMBEDS = {
 }
 GOALS = {
     "pages": [],
-    "fields": ["--select", "h=css:h1"],
+    "fields": ["--select", "h=css:h1", "--allow-empty"],
     "archive": ["--assets", "-o", "site.warc.gz"],
     "files": ["--save", "files", "--save-type", "pdf,image,video"],
 }
@@ -110,13 +110,10 @@ def test_a_text_that_quotes_a_feed_is_not_one(lab):
 def test_the_hint_for_an_unread_feed_crawls_just_its_entries(lab):
     site = Site(lab, {"/post": links("/whole-site")})
     site.pages["/feed"] = Reply(f"<rss><item><link>{site.url}/post</link></item></rss>", "text/xml")
-    assert (
-        "--from FILE --depth 0" in run(lab, "crawl", site.url + "/feed", *FAST, "--select", "h=css:h1").stderr
-    )
+    flags = *FAST, "--select", "any=xpath://*"
+    assert "--from FILE --depth 0" in run(lab, "crawl", site.url + "/feed", *flags).stderr
     (lab.directory / "feed.xml").write_text(run(lab, "fetch", site.url + "/feed", "--allow-private").stdout)
-    done = run(
-        lab, "crawl", "--from", "feed.xml", "--depth", "0", *FAST, "--select", "h=css:h1", "--no-state"
-    )
+    done = run(lab, "crawl", "--from", "feed.xml", "--depth", "0", *flags, "--no-state")
     assert json.loads(done.stdout)["url"] == site.url + "/post"
 
 

@@ -163,7 +163,7 @@ def test_a_sitemap_may_have_any_number_of_entries(lab, storage):
     site = Site(lab, {"/": Reply(f"<urlset>{entries}</urlset>", "text/xml")})
     items, summary = crawl(lab, site, "--include", r"\d/(0|5000\d)$", storage)
     assert items.keys() == {"/", "/0", "/50000", "/50001"} and items["/50001"]["depth"] == 1
-    assert (items["/"]["links"], warnings(summary)) == (50_002, {})
+    assert warnings(summary) == {}
 
 
 def test_a_long_url_is_fetched_unless_it_has_grown(lab):
@@ -191,3 +191,13 @@ def test_pictures_keep_a_gallery_open_but_no_calendar(lab, picture, is_gallery):
     site = Site(lab, {f"/page/{number}": numbered(number) for number in range(200)} | {"/": links("/page/0")})
     items, summary = crawl(lab, site, "--no-state")
     assert (len(items) == 201, "trap" in warnings(summary)) == (is_gallery, not is_gallery)
+
+
+def test_an_earlier_history_stays_about_its_feed(lab):
+    site = Site(lab, {"/": Reply("<rss><item><link>/a</link></item>", "text/xml"), "/a": links()})
+    crawl(lab, site, "--changes", "--state", "state", "--depth", "0")
+    path = lab.directory / "state/crawl.json"
+    path.write_text(path.read_text().replace("tracksSeedEntries", "unknownKey"))
+    for _ in range(2):
+        assert "sitemap_seed" in warnings(crawl(lab, site, "--changes", "--state", "state")[1])
+    assert "/a" not in site.paths

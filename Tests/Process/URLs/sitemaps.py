@@ -109,7 +109,7 @@ def test_a_crawl_that_reads_the_seed_itself_gets_a_hint(lab: Lab) -> None:
     (lab.directory / "module.toml").write_text(
         '[[modules]]\nname = "m"\n[[modules.nodes]]\nkey = "first"\nfields = { title = "css:title" }\n'
     )
-    for flags in (["--select", "first=xpath://loc"], ["--module", "module.toml"]):
+    for flags in (["--select", "first=xpath://loc"], ["--module", "module.toml", "--allow-empty"]):
         site.requests.clear()
         done = run(lab, "crawl", site.url, *FAST, *flags, "--fresh", "-o", "items.jsonl", "--json")
         assert "sitemap_seed" in warnings(json.loads(done.stdout)), flags
@@ -140,7 +140,7 @@ def test_save_takes_enclosures_and_images_of_the_chosen_types_from_any_host(lab:
         crawl(lab, site, "--save", name, *["--sitemap"] * (name == "3.png"))
         assert f"{store.folder}/{name}" in files_in(lab.directory / name)
         store.requests.clear()
-        crawl(lab, site, "--save", "audio", "--save-type", "audio")
+        crawl(lab, site, "--save", "audio", "--save-type", "audio", "--allow-empty")
         assert [path for path in store.paths if path != "/robots.txt"] == ["/1.mp3"] * (name == "1.mp3")
 
 
