@@ -30,7 +30,7 @@ struct IncompleteCrawlTests {
             options: ["--no-state", "--set", "frontier.max_url_length=99"], pages: ["/": longLink]),
         Site(
             code: "response_size_limit", mention: "max_response_size", exitCode: ExitCode.limited,
-            pages: ["/": .html(String(repeating: "a", count: 11 << 20))]),
+            pages: ["/": .html(String(repeating: "a", count: 65 << 20))]),
         Site(
             code: "needs_javascript", mention: "--sitemap",
             pages: ["/": .html("<title>App</title><div id=root></div><script src=/app.js></script>")]),

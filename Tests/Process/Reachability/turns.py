@@ -1,4 +1,4 @@
-"""Each kind of request obeys its host's Retry-After, and passes on one that it receives."""
+"""Each kind of request obeys its host's Retry-After and the job's rules, and passes on a Retry-After."""
 
 import os
 import random
@@ -7,7 +7,7 @@ import time
 
 import pytest
 from Browser.scripted import SHELL, browser, module
-from Content.sites import FAST, Reply, Skip, links, run
+from Content.sites import FAST, Reply, Skip, links, run, start
 
 pytestmark = pytest.mark.reachability
 
@@ -25,6 +25,7 @@ class Shop:
         self.seconds, self.has_download = seconds, has_download
         self.refused, self.until, self.early, self.later = refused, None, [], []
         self.has_refused, self.has_begun = threading.Event(), threading.Event()
+        self.on_refusal = lambda: None
         self.url = lab.serve(self.respond).base_url
 
     def respond(self, request):
@@ -35,6 +36,7 @@ class Shop:
             # A download that was sent at the same time must not arrive after the refusal.
             if self.has_download:
                 self.has_begun.wait(60)
+            self.on_refusal()
             self.until = time.monotonic() + self.seconds
             self.has_refused.set()
             return Reply("Slow down", status=429, headers={"Retry-After": str(self.seconds)})
@@ -43,13 +45,14 @@ class Shop:
     def page(self, request):
         tag = {"ETag": '"1"'}
         if "Range" in request.headers:
-            start = int(request.headers["Range"][6:-1])
-            span = {"Content-Range": f"bytes {start}-{len(FILE) - 1}/{len(FILE)}"}
-            return Reply(FILE[start:], "application/zip", 206, tag | span)
+            first = int(request.headers["Range"][6:-1])
+            span = {"Content-Range": f"bytes {first}-{len(FILE) - 1}/{len(FILE)}"}
+            return Reply(FILE[first:], "application/zip", 206, tag | span)
         return {
             "/robots.txt": Reply(f"Sitemap: {self.url}/map.xml", "text/plain"),
             "/map.xml": Reply(f"<urlset><url><loc>{self.url}/listed</loc></url></urlset>", "application/xml"),
             "/": Reply(links("/a", "/b").body + '<img src="/logo.png"><img src="/icon.png">'),
+            "/files": links("/file.zip"),
             "/file.zip": Reply(FILE[:100_000], "application/zip", headers=tag, length=len(FILE)),
             "/slow.zip": Reply(self.break_after_refusal, "application/zip", headers=tag, length=len(FILE)),
             **dict.fromkeys(["/logo.png", "/icon.png"], Reply(b"\x89PNG\r\n\x1a\n", "image/png")),
@@ -76,6 +79,7 @@ KINDS = {
     "sitemap": ("/map.xml", ["/", "--sitemap"], "/listed"),
     "asset": ("/logo.png", ["/", "--assets", "-o", "site.warc.gz"], "/logo.png"),
     "continuation": ("/file.zip rest", ["/file.zip", "/a", "--save", "files"], "/file.zip rest"),
+    "linked-continuation": ("/file.zip rest", ["/files", "--save", "files"], "/file.zip rest"),
     "rest-beside-page": ("/a", ["/slow.zip", "/a", "--save=files", "--concurrency=2"], "/slow.zip rest"),
     "login-form": ("/login", login, "/session"),
     "login-submission": ("/session", login, "/a"),
@@ -84,16 +88,51 @@ KINDS = {
 }
 
 
-@pytest.mark.parametrize("kind", KINDS)
-def test_no_request_comes_before_the_end_of_a_retry_after(lab, kind):
+# The kinds whose following request a rule does not cover: seeds, logins and the parts of a page.
+EXEMPT = {
+    "--block-list": {"login-form"},
+    "--exclude-from": {
+        "robots",
+        "continuation",
+        "rest-beside-page",
+        "login-form",
+        "login-submission",
+        "browser",
+    },
+}
+
+
+def prepare(lab, kind, seconds=PAUSE):
+    """The shop, the crawl's arguments, and the request that follows the pause."""
     if kind == "browser" and not os.path.exists(SHELL):
         raise Skip("chromium-headless-shell is not installed: run scripts/bootstrap --test")
     refused, words, follower = KINDS[kind]
-    shop = Shop(lab, refused, has_download=kind == "rest-beside-page")
+    shop = Shop(lab, refused, seconds, has_download=kind == "rest-beside-page")
     arguments = words(lab, shop) if callable(words) else [shop.url * (w[0] == "/") + w for w in words]
-    run(lab, "crawl", *arguments, *FAST, "-o", "items.jsonl")
+    return shop, ["crawl", *arguments, *FAST, "-o", "items.jsonl"], follower
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_no_request_comes_before_the_end_of_a_retry_after(lab, kind):
+    shop, arguments, follower = prepare(lab, kind)
+    run(lab, *arguments)
     assert shop.early == []
     assert follower in shop.later
+
+
+@pytest.mark.parametrize("flag", EXEMPT)
+@pytest.mark.parametrize(
+    "kind", [k if k == "linked-continuation" else pytest.param(k, marks=pytest.mark.variants) for k in KINDS]
+)
+def test_a_rule_that_is_added_during_the_pause_applies_after_it(lab, kind, flag):
+    shop, arguments, follower = prepare(lab, kind, 5)
+    rules, new = lab.directory / "rules.txt", lab.directory / "rules.new"
+    rules.write_text("other.test\n")
+    new.write_text("127.0.0.1\n")
+    shop.on_refusal = lambda: new.replace(rules)
+    assert start(lab, *arguments, flag, rules).wait(300) >= 0
+    assert shop.until and shop.early == []
+    assert (follower in shop.later) == (kind in EXEMPT[flag]), shop.later
 
 
 @pytest.mark.parametrize(("flag", "code"), [("--max-time=5", 4), ("--patience=0", 1)])

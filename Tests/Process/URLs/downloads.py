@@ -46,7 +46,7 @@ def test_a_file_arrives_in_pieces_and_is_archived_whole(lab: Lab, validator: dic
 
     data, requests = download(lab, respond, "-o", "pages.warc.gz")
     assert data == OLD
-    assert [condition for _, condition in requests] == [None, *validator.values(), *validator.values()]
+    assert [condition for _, condition in requests] == [None, *[*validator.values()] * 3]
     archive = gzip.decompress((lab.directory / "pages.warc.gz").read_bytes())
     assert OLD in archive
     assert b"Content-Range" not in archive
@@ -63,7 +63,7 @@ def test_bytes_that_arrive_together_with_the_break_are_kept(lab: Lab) -> None:
     data, requests = download(lab, respond)
     assert data == OLD[:size]
     starts = range(piece - overlap, size - overlap, piece - overlap)
-    assert [span for span, _ in requests] == [None, *(f"bytes={start}-" for start in starts)]
+    assert [span for span, _ in requests] == [None, *(f"bytes={at}-" for at in [*starts, size - overlap])]
 
 
 @pytest.mark.parametrize("message", [b"!", b"<b>Fatal error</b>: out of memory" * 200], ids=["short", "long"])
@@ -74,6 +74,17 @@ def test_an_error_message_before_a_break_stays_out_of_the_file(lab: Lab, good: i
             return part(start, len(OLD), len(OLD), TAG)
         body = OLD[:good] + message if number == 1 else OLD
         return Reply(body, "application/octet-stream", headers=TAG, length=len(OLD))
+
+    data, requests = download(lab, respond)
+    assert data == OLD
+    assert [span for span, _ in requests].count(None) == 1
+
+
+@pytest.mark.parametrize("size", [250_000, len(OLD)], ids=["range", "file"])
+def test_an_error_message_that_fills_the_end_of_a_range_stays_out_of_the_file(lab: Lab, size: int) -> None:
+    def respond(number: int, start: int) -> Reply:
+        reply = part(start, size, len(OLD), TAG) if start else broken(OLD, TAG)
+        return replace(reply, body=reply.body[:-500] + b"Fail!" * 100) if number == 2 else reply
 
     assert download(lab, respond)[0] == OLD
 
@@ -186,4 +197,4 @@ def test_a_continuation_sends_the_cookies_of_its_download(lab: Lab) -> None:
 
     flags = ["--robots", "ignore", "--save", "files", "-H", "Cookie: ticket=0; user=me"]
     run(lab, "crawl", lab.serve(script).base_url + "/file.bin", *FAST, *flags)
-    assert sent == ["ticket=0; user=me", "user=me; ticket=1", "user=me; ticket=2"]
+    assert sent == ["ticket=0; user=me", *(f"user=me; ticket={number}" for number in (1, 2, 3))]

@@ -2,6 +2,7 @@
 
 import collections
 import itertools
+import random
 import time
 
 import pytest
@@ -162,3 +163,60 @@ def test_a_target_that_expires_while_the_crawl_is_stopped_is_renewed(lab):
     time.sleep(0.6)
     run(lab, "crawl", "--resume", "state", "--max-pages", "-")
     assert [row["status"] for row in read_items(lab.directory / "rows.jsonl")] == [200]
+
+
+def test_a_download_continues_under_each_new_signature(lab):
+    data, spans, used = random.Random(1).randbytes(400_000), [], set()
+    site = Downloads(lab, None)
+
+    def blob(request):
+        start = int((request.headers["Range"] or "bytes=0-")[6:-1])
+        if request.path == "/robots.txt" or request.path in used:
+            return Reply(status=404 if request.path == "/robots.txt" else 403)
+        used.add(request.path)
+        spans.append(start)
+        headers = {
+            "ETag": '"1"',
+            "Content-Range": f"bytes {start}-{len(data) - 1}/{len(data)}" if start else None,
+        }
+        body = data[start : start + 40_000]
+        return Reply(body, "application/zip", 206 if start else 200, headers, len(data) - start)
+
+    site.store, site.urls = lab.serve(blob, "127.0.3.3").base_url, site.urls[:1]
+    [row] = listed(lab, site, "--save", "files")
+    assert (lab.directory / "files" / row["path"]).read_bytes() == data
+    assert spans.count(0) == 1 and len(spans) > 10
+
+
+@pytest.mark.parametrize("is_list", [True, False], ids=["list", "site"])
+def test_a_target_without_renewals_left_has_an_error_and_a_retry_renews_it(lab, is_list):
+    seen = set()
+
+    def serve(number, serial):
+        if number > 0 or serial > 3:
+            return Reply("file")
+        is_first = serial not in seen
+        seen.add(serial)
+        return Reply("half", length=100) if is_first else Reply(status=403)
+
+    site = Downloads(lab, serve)
+    if is_list:
+        listed(lab, site)
+    else:
+        run(lab, "crawl", site.url, "--allow-host", "127.0.3.2", *OUTPUT)
+    [failed] = [row for row in read_items(lab.directory / "rows.jsonl") if "error" in row]
+    assert failed["status"] == 403 and "--retry-failed" in failed["message"]
+    run(lab, "crawl", "--resume", "state", "--retry-failed")
+    last = read_items(lab.directory / "rows.jsonl")[-1]
+    assert (last["url"], last["status"]) == (f"{site.store}/0?4", 200)
+
+
+def test_a_link_check_renews_an_expired_target_and_reports_a_forbidden_one(lab):
+    expires = expiring(403)
+    site = Downloads(
+        lab, lambda number, serial: Reply(status=403) if number == 5 else expires(number, serial)
+    )
+    done = run(lab, "crawl", site.url, "--check-links", *OUTPUT, code=3)
+    assert "1 broken, 0 unverified" in done.stdout + done.stderr and f"{site.urls[5]}: " in done.stdout
+    assert site.asked[1] == 2
+    assert [row["url"] for row in read_items(lab.directory / "rows.jsonl")].count(site.urls[1]) <= 1

@@ -1,0 +1,219 @@
+"""Bodies above download_config.max_response_size, in archives, conversions and parsers."""
+
+import hashlib
+import io
+import json
+import os
+import random
+import re
+import resource
+import shutil
+import signal
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import BinaryIO
+
+import pytest
+from Content.content import pdf
+from Content.sites import (
+    FAST,
+    Lab,
+    Reply,
+    Request,
+    Site,
+    Skip,
+    crawl,
+    links,
+    read_items,
+    run,
+    start,
+    wait_until,
+    warnings,
+)
+from Encryption import marked
+from Sinks.s3_servers import environment, moto
+from warcio.archiveiterator import ArchiveIterator
+
+MIB = 1 << 20
+NOISE = random.Random(1).randbytes(MIB)
+TEXT = "".join(f"{number},{number * number}\n" for number in range(80_000)).encode()[:MIB]
+
+
+class Large:
+    """A site whose home page links to one large file."""
+
+    def __init__(self, lab: Lab, mib: int, block: bytes = NOISE, kind: str = "application/zip", **fields):
+        self.mib, self.block, self.kind, self.fields = mib, block, kind, fields
+        self.spans: list[str | None] = []
+        self.url = lab.serve(self.respond).base_url
+
+    def pieces(self, start: int = 0) -> Iterator[bytes]:
+        for number in range(start // MIB, self.mib):
+            yield (self.block[:-4] + number.to_bytes(4))[max(0, start - number * MIB) :]
+
+    def respond(self, request: Request) -> Reply:
+        if request.path != "/large":
+            return links("/large") if request.path == "/" else Reply(status=404)
+        self.spans.append(request.headers["Range"])
+        size, start = self.mib * MIB, int((request.headers["Range"] or "bytes=0-")[6:-1])
+        headers = {name.replace("_", "-"): value for name, value in self.fields.items()}
+        if start:
+            headers["Content-Range"] = f"bytes {start}-{size - 1}/{size}"
+        return Reply(lambda: self.pieces(start), self.kind, 206 if start else 200, headers, size - start)
+
+    def check(self, archive: BinaryIO) -> None:
+        """The archive's digests are valid, and each of its responses for the file has all of it."""
+        expected, found = hashlib.sha256(), set()
+        for piece in self.pieces():
+            expected.update(piece)
+        for record in ArchiveIterator(archive, check_digests="raise"):
+            digest, content = hashlib.sha256(), record.content_stream()
+            while piece := content.read(MIB):
+                digest.update(piece)
+            if record.rec_type == "response" and record.rec_headers["WARC-Target-URI"].endswith("/large"):
+                found.add((digest.digest(), record.rec_headers["WARC-Truncated"]))
+        assert found == {(expected.digest(), None)}
+
+
+def size_mib(lab: Lab, small: int = 24) -> int:
+    return 1_000 if lab.options.full else small
+
+
+def peak_mib(lab: Lab, *arguments: str) -> int:
+    process, peak = start(lab, *arguments), 0
+    # The kernel's own figure for a child would include this process's peak from before the exec.
+    while process.poll() is None:
+        if found := re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{process.pid}/status").read_text()):
+            peak = int(found[1]) // 1024
+        time.sleep(0.005)
+    assert process.returncode == 0
+    return peak
+
+
+@pytest.mark.parametrize(
+    ("name", "flags", "options", "spans"),
+    [
+        ("a.warc.gz", [], {"block": TEXT, "kind": "text/csv"}, [None, None]),
+        ("a.warc", [], {"ETag": '"1"', "Accept_Ranges": "bytes"}, [None, f"bytes={10 * MIB - 1024}-"]),
+        ("a.warc.gz", ["--save", "files"], {}, [None]),
+        ("a.warc.gz", ["--save", "files", "--save-type", "pdf"], {}, [None]),
+    ],
+    ids=["text", "ranges", "saved", "not-saved"],
+)
+def test_an_archive_has_a_large_body_whole(lab: Lab, name: str, flags, options, spans) -> None:
+    site = Large(lab, 12, **options)
+    done = run(lab, "crawl", site.url, *FAST, "-o", name, "-o", "items.jsonl", "--json", *flags)
+    assert "response_size_limit" not in warnings(json.loads(done.stdout))
+    assert '"truncated"' not in (lab.directory / "items.jsonl").read_text()
+    assert site.spans == spans
+    with open(lab.directory / name, "rb") as archive:
+        site.check(archive)
+
+
+@pytest.mark.parametrize(
+    ("kind", "flags"),
+    [
+        ("video/mp4", []),
+        ("application/zip", ["--set", "download_config.max_response_size=10MiB"]),
+        ("application/zip", ["--allow-host", "*"]),
+    ],
+    ids=["video", "explicit", "open-crawl"],
+)
+def test_other_bodies_keep_their_cap(lab: Lab, kind: str, flags: list[str]) -> None:
+    site = Large(lab, 12, kind=kind)
+    start(lab, "crawl", site.url, *FAST, "-o", "a.warc", *flags).wait()
+    assert site.spans == [None]
+    assert b"WARC-Truncated: length" in (lab.directory / "a.warc").read_bytes()
+
+
+@pytest.mark.sinks
+def test_memory_does_not_grow_with_an_archived_body(lab: Lab) -> None:
+    small, large = Large(lab, 1), Large(lab, size_mib(lab, 150))
+    peaks = [peak_mib(lab, "crawl", site.url, *FAST, "-o", f"{site.mib}.warc.gz") for site in (small, large)]
+    print(f"peak memory: {peaks[0]} MiB for a body of 1 MiB, {peaks[1]} MiB for one of {large.mib} MiB")
+    assert 0 < peaks[1] <= peaks[0] + 100
+    with open(lab.directory / f"{large.mib}.warc.gz", "rb") as archive:
+        large.check(archive)
+
+
+@pytest.mark.sinks
+@pytest.mark.parametrize("name", ["a.warc", "a.warc.gz"])
+@pytest.mark.parametrize("end", ["kill", "full-disk"])
+def test_a_resume_cuts_a_large_torn_record(lab: Lab, name: str, end: str) -> None:
+    site, path = Large(lab, size_mib(lab, 100)), lab.directory / name
+    arguments = ["crawl", site.url, *FAST, "--state", "state", "-o", name]
+
+    def limit_file_size() -> None:
+        """The spool fits, but the archive has other records too."""
+        signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+        resource.setrlimit(resource.RLIMIT_FSIZE, (site.mib * MIB, site.mib * MIB))
+
+    if end == "kill":
+        process = start(lab, *arguments)
+        wait_until("most of the record", lambda: path.exists() and path.stat().st_size > 66 * MIB, 300, 0.001)
+        process.kill()
+        process.wait()
+    else:
+        run(lab, *arguments, code=5, preexec_fn=limit_file_size)
+    run(lab, "crawl", "--resume", "state")
+    with open(path, "rb") as archive:
+        site.check(archive)
+    assert not list(lab.directory.glob("mocra-*"))
+
+
+def test_a_body_that_would_reach_the_reserve_fails_alone_and_can_be_retried(lab: Lab) -> None:
+    free = shutil.disk_usage(lab.directory).free
+    huge = Reply(lambda: [NOISE] * 3, "application/zip", length=free * 3 // 4)
+    pages = {"/": links("/huge", "/small"), "/huge": huge, "/small": Reply(NOISE, "application/zip")}
+    site = Site(lab, pages)
+    flags = ["--save", "files", "--state", "state", "-o", "items.jsonl", "--disk-reserve", str(free // 2)]
+    run(lab, "crawl", site.url, "--allow-private", "--delay", "0", *flags)
+    items = {item["url"].removeprefix(site.url): item for item in read_items(lab.directory / "items.jsonl")}
+    assert items["/huge"]["error"] == "too_large" and "--disk-reserve" in items["/huge"]["message"]
+    assert items["/small"]["size"] == MIB
+    pages["/huge"] = pages["/small"]
+    run(lab, "crawl", "--resume", "state", "--retry-failed")
+    assert read_items(lab.directory / "items.jsonl")[-1]["size"] == MIB
+
+
+@pytest.mark.sinks
+def test_an_encrypted_archive_has_a_large_body_whole(lab: Lab) -> None:
+    site, key = Large(lab, size_mib(lab, 12)), marked.variables(marked.new_key(lab))
+    marked.run(lab, "crawl", site.url, *FAST, "--state", "state", "-o", "state/a.warc.gz", env=key)
+    with open(lab.directory / "state/a.warc.gz", "rb") as archive:
+        assert archive.read(64).startswith(marked.MAGICS)
+    decrypting = marked.start(lab, "decrypt", "state/a.warc.gz", env=key)
+    site.check(decrypting.stdout)
+    assert decrypting.wait() == 0
+
+
+@pytest.mark.slow
+@pytest.mark.sinks
+def test_an_archive_in_s3_has_a_large_body_whole(lab: Lab) -> None:
+    site, store = Large(lab, size_mib(lab)), moto()
+    bucket, variables = store.bucket(), os.environ | environment(store.endpoint)
+    run(lab, "crawl", site.url, *FAST, "--state", "state", "-o", f"s3://{bucket}/a.warc.gz", env=variables)
+    site.check(io.BytesIO(b"".join(store.parts(bucket)[1].values())))
+
+
+@pytest.mark.parametrize("flags", [[], ["-o", "files.tar"]], ids=["plain", "tar"])
+def test_a_large_pdf_gives_its_text(lab: Lab, flags: list[str]) -> None:
+    if not shutil.which("pdftotext"):
+        raise Skip("pdftotext is not installed: run scripts/bootstrap --test")
+    body = pdf("Large").replace(b"startxref", b" " * 12 * MIB + b"startxref")
+    pages = {"/a.pdf": Reply(body, "application/pdf"), "/b.zip": Reply(NOISE * 12, "application/zip")}
+    site = Site(lab, pages | {"/": links(*pages)})
+    items, _ = crawl(lab, site, "--content", "text", "--whole-page", *flags)
+    assert items["/a.pdf"]["text"] == "Large"
+    assert site.paths.count("/b.zip") == 1
+
+
+def test_html_and_json_are_parsed_beyond_the_default_size_unless_that_is_given(lab: Lab) -> None:
+    data = Reply(json.dumps({"padding": "a" * 11 * MIB, "last": "end"}), "application/json")
+    site = Site(lab, {"/": Reply(f"<!--{'a' * 11 * MIB}-->{links('/data').body}"), "/data": data})
+    items, _ = crawl(lab, site, "--select", "last=json:$.last")
+    assert items["/data"]["last"] == "end"
+    flags = ["--select", "last=json:$.last", "--set", "download_config.max_response_size=10MiB"]
+    start(lab, "crawl", site.url + "/data", *FAST, *flags, "-o", "cut.jsonl").wait()
+    assert "truncated at 10" in read_items(lab.directory / "cut.jsonl")[0]["message"]
