@@ -115,7 +115,11 @@ final class BodySaver: Sendable {
         async throws(FetchError) -> OwnedAnswer
     {
         var transfer = notes.withLock { $0.interrupted.take() }
-        transfer?.machine.renew(unlimited(request))
+        if let transfer {
+            transfer.machine.renew(unlimited(request))
+            // This fetch's rules have to remember their choice too.
+            _ = writer(for: transfer.opening, of: request.url)
+        }
         if let cut {
             try await host.takeTurn(afterMs: 0)
             if !cut.body.isEmpty, CacheRules.value("accept-ranges", cut.headers) == "bytes" {

@@ -6,9 +6,11 @@ import MocraFastPath
 final class BodyTransfer: @unchecked Sendable {
     static let diskReserveCode: String = "DISK_RESERVE"
 
+    /// The first response, with as much of its body as tells the type.
+    let opening: OwnedAnswer
     var machine: DownloadMachine
     var cookies: DownloadCookies = DownloadCookies()
-    /// The first response, with the start of the body.
+    /// The result, with the start of the body.
     private var answer: OwnedAnswer
     /// Nil unless the body is saved.
     private let writer: FileWriter?
@@ -29,6 +31,8 @@ final class BodyTransfer: @unchecked Sendable {
         let type = response.declaredType
         self.machine = machine
         answer = response
+        answer.body = Array(response.body.prefix(512))
+        opening = answer
         answer.body = []
         self.writer = writer
         spool = writer?.spool ?? BodySpool()
