@@ -61,7 +61,7 @@ private struct Store {
         guard response.body.count > 4_000 || !isFair && !response.body.isEmpty else { return response }
         // Half of the failures come just before the end, where an error page fills the response.
         let count = response.body.count
-        let lowest = Bool.random(using: &random) ? max(0, count - 1_500) : isFair ? 2_000 : 0
+        let lowest = Bool.random(using: &random) ? max(0, count - 1_500) : isFair ? 2_100 : 0
         let cut = Int.random(in: lowest..<count, using: &random)
         guard fault == .breaks || fault == .sendsErrorPage || fault == .sendsLongErrorPage else {
             return response

@@ -32,6 +32,7 @@ from Content.sites import (
     warnings,
 )
 from Encryption import marked
+from harness import site_module
 from Sinks.s3_servers import environment, moto
 from warcio.archiveiterator import ArchiveIterator
 
@@ -97,7 +98,7 @@ def peak_mib(lab: Lab, *arguments: str) -> int:
         ("a.warc.gz", [], {"block": TEXT, "kind": "text/csv"}, [None, None]),
         ("a.warc", [], {"ETag": '"1"', "Accept_Ranges": "bytes"}, [None, f"bytes={10 * MIB - 1024}-"]),
         ("a.warc.gz", ["--save", "files"], {}, [None]),
-        ("a.warc.gz", ["--save", "files", "--save-type", "pdf"], {}, [None]),
+        ("a.warc.gz", ["--save", "files", "--save-type", "pdf", "--allow-empty"], {}, [None]),
     ],
     ids=["text", "ranges", "saved", "not-saved"],
 )
@@ -179,11 +180,16 @@ def test_a_body_that_would_reach_the_reserve_fails_alone_and_can_be_retried(lab:
 
 @pytest.mark.sinks
 def test_an_encrypted_archive_has_a_large_body_whole(lab: Lab) -> None:
-    site, key = Large(lab, size_mib(lab, 12)), marked.variables(marked.new_key(lab))
-    marked.run(lab, "crawl", site.url, *FAST, "--state", "state", "-o", "state/a.warc.gz", env=key)
-    with open(lab.directory / "state/a.warc.gz", "rb") as archive:
+    site, key = Large(lab, size_mib(lab, 12)), marked.new_key(lab)
+    node = lab.node("node", {"modules": [site_module("pages", site.url)], "encryption": key})
+    node.configure({"sinks": [{"type": "warc", "path": node.data / "runs/{run}/a.warc.gz"}]})
+    run_id = node.start().dispatch("pages")
+    node.wait_for_run(run_id, timeout=600)
+    node.stop()
+    path = node.data / "runs" / run_id / "a.warc.gz"
+    with open(path, "rb") as archive:
         assert archive.read(64).startswith(marked.MAGICS)
-    decrypting = marked.start(lab, "decrypt", "state/a.warc.gz", env=key)
+    decrypting = marked.start(lab, "decrypt", path)
     site.check(decrypting.stdout)
     assert decrypting.wait() == 0
 
@@ -209,11 +215,11 @@ def test_a_large_pdf_gives_its_text(lab: Lab, flags: list[str]) -> None:
     assert site.paths.count("/b.zip") == 1
 
 
-def test_html_and_json_are_parsed_beyond_the_default_size_unless_that_is_given(lab: Lab) -> None:
+def test_html_and_json_are_parsed_beyond_the_default_size_unless_one_is_given(lab: Lab) -> None:
     data = Reply(json.dumps({"padding": "a" * 11 * MIB, "last": "end"}), "application/json")
     site = Site(lab, {"/": Reply(f"<!--{'a' * 11 * MIB}-->{links('/data').body}"), "/data": data})
     items, _ = crawl(lab, site, "--select", "last=json:$.last")
     assert items["/data"]["last"] == "end"
-    flags = ["--select", "last=json:$.last", "--set", "download_config.max_response_size=10MiB"]
+    flags = ["--select", "last=json:$.last", "--set", "download_config.max_response_size=100KiB"]
     start(lab, "crawl", site.url + "/data", *FAST, *flags, "-o", "cut.jsonl").wait()
-    assert "truncated at 10" in read_items(lab.directory / "cut.jsonl")[0]["message"]
+    assert "truncated at 100" in read_items(lab.directory / "cut.jsonl")[0]["message"]

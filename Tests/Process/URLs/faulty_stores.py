@@ -44,7 +44,7 @@ class File:
             headers["Content-Range"] = f"bytes {start}-{start + len(body) - 1}/{len(data)}"
         sent = body
         if fault in ("break", "error page") and len(body) > 4_000:
-            cut = self.dice.choice([len(body) - 500, self.dice.randrange(2_000, len(body))])
+            cut = self.dice.choice([len(body) - 500, self.dice.randrange(2_100, len(body))])
             # Nothing can tell a first response that an error page fills from a sound one.
             sent = (body[:cut] + ERROR_PAGE * (fault == "error page"))[: len(body) - (not is_range)]
         return Reply(sent, "application/octet-stream", 206 if is_range else 200, headers, len(body))

@@ -16,6 +16,8 @@ final class BodySaver: Sendable {
         var isSigned: Bool = false
         /// Before the fetch, a download to continue. After it, one whose URL was refused.
         var interrupted: BodyTransfer?
+        /// Whether the URL has served a request for the rest, even if the download then started again.
+        var wasServed: Bool = false
         /// Whether the body has failed for lack of disk space.
         var lacksSpace: Bool = false
     }
@@ -205,6 +207,7 @@ final class BodySaver: Sendable {
         var answer = Self.head(of: stream)
         await host.report(status: answer.status, headers: answer.headers, startedAt: startedAt)
         transfer.cookies.take(from: answer.headers, of: request.url)
+        if answer.status < 300 { notes.withLock { $0.wasServed = true } }
         let action = transfer.machine.responded(status: answer.status, headers: answer.headers)
         if action == .expire {
             // The status is all that counts.

@@ -27,7 +27,7 @@ struct DownloadMachine: Sendable {
         var spent: UInt8
         /// Whether the URL was requested as soon as its host's delay allowed.
         var wasPrompt: Bool
-        /// Whether an earlier attempt has used the same URL.
+        /// Whether an earlier attempt, or an earlier start of the download, has used the same URL.
         var isRetry: Bool
     }
 
@@ -45,6 +45,8 @@ struct DownloadMachine: Sendable {
     static let overlapBytes: Int = 1 << 10
     /// The longest error message that can be dropped without starting again.
     static let rewindBytes: Int = 32 << 10
+    /// What a rewind leaves, so that the next range does not begin at 0, which may get a 200.
+    private static let anchorBytes: Int = 2 * overlapBytes
     private static let settleBytes: Int = 256 << 10
     /// Less is no progress worth another connection.
     private static let progressBytesMin: Int = 16 << 10
@@ -206,7 +208,7 @@ struct DownloadMachine: Sendable {
 
     /// The bytes that no check can take back any more, once there are enough for a write.
     mutating func takeSettled() -> [UInt8]? {
-        let heldBack = canContinue ? Self.rewindBytes + Self.overlapBytes : 0
+        let heldBack = canContinue ? Self.rewindBytes + Self.anchorBytes : 0
         guard pending.count >= Self.settleBytes + heldBack else { return nil }
         let last = Array(pending.suffix(heldBack))
         pending.removeLast(heldBack)
@@ -248,10 +250,10 @@ struct DownloadMachine: Sendable {
     private mutating func rewind() -> Action {
         rewinds.count = size - rewinds.from >= Self.progressBytesMin ? 1 : rewinds.count + 1
         rewinds.from = max(rewinds.from, size)
-        guard !isRewound, rewinds.count <= Self.stallsMax, pending.count > Self.overlapBytes else {
+        guard !isRewound, rewinds.count <= Self.stallsMax, pending.count > Self.anchorBytes else {
             return .restart
         }
-        pending.removeLast(min(Self.rewindBytes, pending.count - Self.overlapBytes))
+        pending.removeLast(min(Self.rewindBytes, pending.count - Self.anchorBytes))
         isRewound = true
         isEndInDoubt = true
         hasBroken = true

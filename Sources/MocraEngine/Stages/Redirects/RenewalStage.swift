@@ -106,7 +106,7 @@ final class RenewalStage: FetchStage, ResponseStage {
         let isOld = source.redirectedAt.milliseconds < startedAt.milliseconds
         return DownloadMachine.Refusal(
             spent: isOld ? 0 : source.renewals, wasPrompt: !isOld && waitedMs <= delayMs + Self.promptMs,
-            isRetry: attempt.entry.starts > 1)
+            isRetry: attempt.entry.starts > 1 || attempt.saver?.notes.withLock { $0.wasServed } == true)
     }
 
     private func keep(_ transfer: BodyTransfer, of source: RedirectSource, _ attempt: Attempt) {
