@@ -67,7 +67,7 @@ private struct Store {
             return response
         }
         let pageBytes = fault == .breaks ? 0 : fault == .sendsErrorPage ? 2_000 : 60_000
-        let page = (0..<pageBytes / 4).flatMap { _ in [32, UInt8(errorPages % 128), 60, 62] }
+        let page = [UInt8](repeating: UInt8(errorPages % 128), count: pageBytes)
         // Nothing can tell a first response that an error page fills from a sound one.
         response.body = Array((response.body[..<cut] + page).prefix(start == nil ? count - 1 : count))
         response.isOrderly = response.body.count == count
@@ -124,7 +124,7 @@ struct DownloadMachineTests {
             try request(), status: 200, headers: [tag, HeaderField("Content-Length", "1000000")],
             isSigned: true)
         let body = [UInt8](repeating: 1, count: bytes)
-        _ = machine.received(body.span.bytes)
+        _ = unsafe machine.received(body.span.bytes)
         _ = machine.ended(isOrderly: false)
         return machine
     }
@@ -141,7 +141,7 @@ struct DownloadMachineTests {
             while !rest.isEmpty {
                 let piece = Array(rest.prefix(1 << Int.random(in: 7...17, using: &store.random)))
                 rest = rest.dropFirst(piece.count)
-                let action = machine.received(piece.span.bytes)
+                let action = unsafe machine.received(piece.span.bytes)
                 guard action == .receive else { return action }
                 file += machine.takeSettled() ?? []
             }

@@ -181,7 +181,9 @@ def test_a_body_that_would_reach_the_reserve_fails_alone_and_can_be_retried(lab:
 @pytest.mark.sinks
 def test_an_encrypted_archive_has_a_large_body_whole(lab: Lab) -> None:
     site, key = Large(lab, size_mib(lab, 12)), marked.new_key(lab)
-    node = lab.node("node", {"modules": [site_module("pages", site.url)], "encryption": key})
+    module = site_module("pages", site.url)
+    del module["nodes"][0]["fields"]["title"]
+    node = lab.node("node", {"modules": [module], "encryption": key})
     node.configure({"sinks": [{"type": "warc", "path": node.data / "runs/{run}/a.warc.gz"}]})
     run_id = node.start().dispatch("pages")
     node.wait_for_run(run_id, timeout=600)

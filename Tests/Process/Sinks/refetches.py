@@ -32,7 +32,9 @@ def test_a_refetch_skips_what_is_now_excluded_and_takes_a_large_body_whole(lab: 
     bucket, rules, new = store.bucket(), lab.directory / "rules.txt", lab.directory / "rules.new"
     rules.write_text("/nothing\n")
     new.write_text("/members\n")
-    config = {"modules": [site_module("pages", *sites)], "sinks": s3_sinks(bucket, ".gz")[:1]}
+    module = site_module("pages", *sites)
+    del module["nodes"][0]["fields"]["title"]
+    config = {"modules": [module], "sinks": s3_sinks(bucket, ".gz")[:1]}
     cluster = start(lab, 3, store.endpoint, config | {"frontier": {"exclude_lists": [str(rules)]}})
     run = cluster.nodes[0].dispatch("pages")
     wait_until("the pages after the files", lambda: count("/3") == len(sites))
