@@ -30,6 +30,8 @@ package struct RuleCount: Sendable, Equatable, Codable {
         static let excludeList: Kind = Kind(rawValue: "exclude_list")
         /// An include pattern or file that matches a fetched page, whether or not an earlier one does too.
         static let usedInclude: Kind = Kind(rawValue: "used_include")
+        /// Its empty rule has the bot checks and consent walls that came with a status of 2xx.
+        static let standIn: Kind = Kind(rawValue: "stand_in")
         /// One of the first few registrable domains of the seeds.
         static let seedSite: Kind = Kind(rawValue: "seed_site")
 

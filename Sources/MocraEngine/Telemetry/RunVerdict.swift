@@ -70,6 +70,14 @@ package struct RunVerdict {
     }
 
     private var missingItems: CrawlWarning? {
+        let standIns: RuleCount = rules[.standIn, ""]
+        if standIns.matched > 0, standIns.matched >= summary.statusClasses[2],
+            summary.progress.changes?.notModified ?? 0 == 0
+        {
+            return CrawlWarning(
+                "no_items", count: standIns.matched, example: standIns.example,
+                cause: "every page that arrived was a stand-in", remedy: "see the warning stand_in")
+        }
         let pages: RuleCount = rules[.readPages]
         guard pages.matched > 0, !mayBeEmpty else { return nil }
         if summary.items == 0, summary.progress.changes ?? ChangeCounts() == ChangeCounts() {

@@ -61,7 +61,8 @@ def test_a_pass_warns_once_about_a_lost_directory_and_its_remedy_restores_it(lab
     site = Files(lab, {"/": links()})
 
     def lost(*flags):
-        _, summary = crawl(lab, site, "--changes", "--state", "state", "--save", "files", *flags)
+        flags = ("--changes", "--state", "state", "--save", "files", "--allow-empty", *flags)
+        _, summary = crawl(lab, site, *flags)
         return "output_directory_lost" in warnings(summary)
 
     assert not lost() and not lost(), "passes that have saved nothing"

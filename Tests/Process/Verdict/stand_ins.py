@@ -45,9 +45,10 @@ fields = {{ name = "css:h1" }}
 """
 
 
-def listed(lab, site, paths, *flags):
+def listed(lab, site, paths, *flags, code=0):
     (lab.directory / "inputs").write_text("".join(f"{site.url}{path}\n" for path in paths))
-    done = run(lab, "crawl", "--from", "inputs", "--list", *FAST, "-o", "rows.jsonl", "--json", *flags)
+    flags = ("--from", "inputs", "--list", *FAST, "-o", "rows.jsonl", "--json", *flags)
+    done = run(lab, "crawl", *flags, code=code)
     return read_items(lab.directory / "rows.jsonl"), json.loads(done.stdout)
 
 
@@ -62,6 +63,11 @@ def test_a_bot_check_has_an_error_and_no_content_or_links(lab):
     assert len(files_in(lab.directory / "pages")) == 1
     replayed = run(lab, "replay", "--warc", "pages.warc", "--content", "text").stdout.splitlines()
     assert sum(json.loads(line).get("error") == "stand_in" for line in replayed) == 6
+
+
+def test_a_bot_check_at_the_only_seed_is_a_certain_loss(lab):
+    _, summary = crawl(lab, Site(lab, {"/": CHECKS["/anubis"]}), code=3)
+    assert warnings(summary).keys() == {"stand_in", "no_items"}
 
 
 def test_a_retry_fetches_the_pages_behind_a_bot_check_again(lab):
@@ -91,9 +97,9 @@ def test_a_consent_wall_is_an_error_in_each_row(lab):
     paths = [f"/news/{n}" for n in range(3)]
     pages = {path: redirect(f"/consent?return={path}") for path in paths}
     site = Site(lab, pages | {f"/consent?return={path}": CONSENT for path in paths})
-    rows, summary = listed(lab, site, paths, "--content", "text")
+    rows, summary = listed(lab, site, paths, "--content", "text", code=3)
     assert [(row["error"], row.get("text")) for row in rows] == [("stand_in", None)] * 3
-    assert warnings(summary) == {"stand_in": 3}
+    assert warnings(summary) == {"stand_in": 3, "no_items": 3}
 
 
 def test_an_anonymous_crawls_redirects_to_a_login_are_errors_but_no_loss(lab):

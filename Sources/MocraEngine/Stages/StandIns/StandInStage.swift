@@ -65,7 +65,7 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
         attempt.record = FetchRecord(failure, of: attempt.record)
         response.failure = failure
         attempt.services.count { $0.count(failure.kind) }
-        if attempt.page.isStart {
+        if attempt.page.isStart, !modules[attempt.module].isList {
             attempt.services.count { $0.alert(attempt.url, failure.kind, failure.message) }
         }
         return nil

@@ -32,9 +32,14 @@ final class LossStage: Feature, VerdictStage {
         if attempt.entry.depth == 0, !expectsBadSites[attempt.module] { countSite(of: attempt) }
         if attempt.record.error != nil || attempt.standIn != nil {
             if isLost(attempt) {
-                let isStored: Bool = attempt.record.isTransient && attempt.canRetryLater
+                let isStored: Bool =
+                    context.store != nil && attempt.record.isTransient && attempt.canRetryLater
                 attempt.ruleCounts.append(
                     RuleCount(isStored ? .retryablePages : .lostPages, example: attempt.url.href))
+            }
+            if let standIn = attempt.standIn, standIn != .loginPage, 200..<300 ~= attempt.record.status {
+                attempt.ruleCounts.append(
+                    RuleCount(kind: .standIn, rule: "", matched: 1, example: attempt.url.href))
             }
             // A row with an error is an item, but a module has made none of a stand-in.
             guard attempt.record.error == nil else { return verdict }

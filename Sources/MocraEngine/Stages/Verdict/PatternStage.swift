@@ -83,12 +83,9 @@ final class PatternStage: Feature, VerdictStage {
         progress.counters.rules.add(contentsOf: found)
     }
 
-    /// None if there is only one, whose count is exact.
     private var includeSources: [Source] {
-        let sources: [Source] =
-            filter.includeTexts.prefix(RuleCounts.briefRulesMax).map {
-                Source(name: $0, patterns: URLPatterns([TextPattern(literal: $0)]))
-            } + filter.includeFiles.map { Source(name: $0.path, patterns: $0.list.patterns) }
-        return sources.count > 1 ? sources : []
+        filter.includeTexts.prefix(RuleCounts.briefRulesMax).map {
+            Source(name: $0, patterns: URLPatterns([TextPattern(literal: $0)]))
+        } + filter.includeFiles.map { Source(name: $0.path, patterns: $0.list.patterns) }
     }
 }

@@ -386,7 +386,7 @@ public struct ArchiveReplay: Sendable {
             fetchedAt: fetchedAt, robotsPolicy: policy(answer.crawl))
         response.failure = facts.failure
         response.expectsTree = turn == .parse && node.readsTree
-        if turn == .parse, module.listsPages, let standIn = StandIn(response) {
+        if module.listsPages, response.failure == nil, let standIn = StandIn(response) {
             response.failure = standIn.failure
             turn = .status
             if let warning = standIn.warning(for: url) { summary.warningTable.add(warning) }
