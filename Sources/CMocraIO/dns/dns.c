@@ -197,6 +197,11 @@ void lookup_free(mocra_resolver *resolver, lookup *item) {
     free(item);
 }
 
+void resolver_follow_resolv_conf(mocra_resolver *resolver, uint64_t now) {
+    if (dns_system_reread_resolv_conf(resolver->system, now) && resolver->has_system_servers)
+        dns_client_set_servers(resolver->client, dns_system_servers(resolver->system));
+}
+
 static void ask(mocra_resolver *resolver, lookup *item, int family, uint64_t now) {
     item->questions[family] = QUESTION_ASKED;
     uint16_t type = family == V4 ? MOCRA_DNS_TYPE_A : MOCRA_DNS_TYPE_AAAA;
@@ -211,8 +216,7 @@ static void start(mocra_resolver *resolver, lookup *item, uint64_t now) {
     item->place = resolver->places[--resolver->places_free];
     resolver->asked[item->place] = item;
     if (resolver->held_ns >= item->queued_ns) item->held_until = now;
-    if (dns_system_reread_resolv_conf(resolver->system, now) && resolver->has_system_servers)
-        dns_client_set_servers(resolver->client, dns_system_servers(resolver->system));
+    resolver_follow_resolv_conf(resolver, now);
     if (dns_system_has(resolver->system, true, now)) ask(resolver, item, V6, now);
     if (dns_system_has(resolver->system, false, now)) ask(resolver, item, V4, now);
 }

@@ -119,7 +119,7 @@ void mocra_resolver_dispatch(mocra_resolver *resolver, uint64_t now, mocra_resol
     if (resolver->lookups == 0) return;
     dns_result result;
     // A lookup may have gone to the old servers just after the file changed.
-    if (dns_system_reread_resolv_conf(resolver->system, now)) dns_client_reread_servers(resolver->client);
+    resolver_follow_resolv_conf(resolver, now);
     dns_client_process(resolver->client, now);
     while (dns_client_take(resolver->client, now, &result)) take(resolver, &result, now, resolved, context);
     while (resolver->delayed.first != NULL && resolver->delayed.first->delay_ends <= now)

@@ -112,6 +112,8 @@ void lookup_unlink(mocra_resolver *resolver, lookup *item);
 void lookup_free(mocra_resolver *resolver, lookup *item);
 // Starts queued lookups, round-robin across zones, as far as the limits allow.
 void lookup_start_queued(mocra_resolver *resolver, uint64_t now);
+// Switches to the servers of a changed resolv.conf, unless the resolver was given its own.
+void resolver_follow_resolv_conf(mocra_resolver *resolver, uint64_t now);
 // Enables retries only for those of the lookup's queries whose results are still needed.
 void lookup_update_retries(mocra_resolver *resolver, lookup *item);
 // Adds a waiter that has been in a list before, so that it needs no memory.
