@@ -140,7 +140,7 @@ extension WarningCode {
             remedy: "drop the items that name this shard",
             see: "guides/files.md#tar-shards-on-a-node"),
         WarningCode(
-            "tar_types_mixed", .note,
+            "tar_types_mixed", .possibleLoss,
             cause: "the files in … have several extensions, and Hugging Face's datasets loads only one",
             remedy: "for that reader, crawl with --tar-member jpg, which gives all files one member name",
             see: "guides/files.md#tar-shards"),

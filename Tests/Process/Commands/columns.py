@@ -21,7 +21,7 @@ def test_a_notice_names_the_url_columns_and_an_option_chooses_one(lab: Lab) -> N
     assert rows(lab, "-", "--url-column=3", input=table)[0]["input_columns"] == {"id": "1", "url": page}
     write(lab, "job.json", json.dumps({"version": 1, "from": ["a.csv"], "url_column": "image_url"}))
     module = '[[modules]]\nname = "m"\nstart = [{ from = "a.csv", url_column = "image_url" }]\n'
-    write(lab, "m.toml", module + '[[modules.nodes]]\nkey = "page"\nfields = { url = "url" }\n')
+    write(lab, "m.toml", module + '[[modules.nodes]]\nkey = "page"\nfields = { url = "response:$.url" }\n')
     for flag in "--job=job.json", "--module=m.toml":
         assert [item["url"] for item in lines(run(lab, "crawl", flag, *FAST, "--no-state").stdout)] == [photo]
 

@@ -6,6 +6,7 @@ import subprocess
 import tarfile
 
 import pytest
+from Content.content import pdf
 from Content.shards import LIST, PNG, listed, samples
 from Content.sites import (
     FAST,
@@ -24,7 +25,7 @@ from Content.sites import (
 
 JPEG = b"\xff\xd8\xff\xe0\0\x10JFIF\0" + bytes(range(256))
 WEBP, AVIF = b"RIFF\x10\0\0\0WEBPVP8 " + bytes(20), b"\0\0\0\x1cftypavif" + bytes(20)
-ZIP, PDF = b"PK\x03\x04" + bytes(40), Reply(b"%PDF-1.4\n", "application/pdf")
+ZIP, PDF = b"PK\x03\x04" + bytes(40), Reply(pdf("Text"), "application/pdf")
 VAGUE = "binary/octet-stream"
 
 
@@ -55,13 +56,12 @@ def test_a_members_extension_follows_its_bytes(lab: Lab) -> None:
         "/lines": (b'{"a": 1}\n{"a": 2}\n', "application/json", "bin"),
     }
     site = listed(lab, {path: Reply(body, kind) for path, (body, kind, _) in files.items()})
-    summary = json.loads(run(lab, *LIST, "-o=files.tar", "--json", "--strict").stdout)
+    summary = json.loads(run(lab, *LIST, "-o=files.tar", "--json").stdout)
     found = {path: row["path"][33:] for path, row in rows_by_path(lab, site).items()}
     assert found == {path: ending for path, (*_, ending) in files.items()}, found
     assert "" in {facts["content_type"] for _, facts in samples(lab.directory / "files.tar").values()}
-    (mixed,) = summary["warnings"]
-    assert mixed["code"] == "tar_types_mixed" and "files.tar" in mixed["cause"]
-    assert "--tar-member" in mixed["remedy"]
+    (mixed,) = [each for each in summary["warnings"] if each["code"] == "tar_types_mixed"]
+    assert "files.tar" in mixed["cause"] and "--tar-member" in mixed["remedy"]
 
 
 def test_save_type_judges_the_bytes(lab: Lab) -> None:
@@ -74,7 +74,7 @@ def test_save_type_judges_the_bytes(lab: Lab) -> None:
 
 def test_a_saving_list_explains_each_missing_file(lab: Lab) -> None:
     pages = {"/a.pdf": PDF, "/moved.pdf": redirect("/"), "/soft.pdf": Reply("<p>Gone"), "/": Reply("<p>Home")}
-    site = listed(lab, pages | {"/a.png": Reply(PNG, "image/png"), "/empty": Reply(status=204)})
+    site = listed(lab, pages | {"/a.png": Reply(PNG, "image/png"), "/empty": Reply(type=None, status=204)})
     flags = *LIST, "--save=out", "--save-type=pdf", "--json"
     summary = json.loads(run(lab, *flags).stdout)
     rows = rows_by_path(lab, site)
@@ -138,7 +138,7 @@ def test_linked_files_need_a_rule_that_shows_them(lab: Lab) -> None:
         (["--save-type=pdf", "--no-offsite-files"], []),
         (["--save-match=/get/"], ["/robots.txt", "/get/1"]),
     ]:
-        crawl(lab, site, "--save=out", "--no-state", *flags)
+        crawl(lab, site, "--save=out", "--no-state", "--allow-empty", *flags)
         assert cdn.paths == paths, (flags, cdn.paths)
 
 
