@@ -269,7 +269,6 @@ let package = Package(
         .target(name: "MocraBrowser", dependencies: ["MocraConfiguration"], swiftSettings: swiftSettings),
 
         // The Parquet file writer.
-        .target(name: "CMocraParquet", dependencies: ["CZstd", "CMocraJSON"], cSettings: hotCSettings),
         .target(name: "MocraParquet", dependencies: ["CZstd", "MocraJSON"], swiftSettings: hotSwiftSettings),
         // The client libraries of databases and message brokers, loaded on first use.
         .target(name: "CMocraClients", dependencies: ["COpenSSL"], cSettings: cSettings),
@@ -277,7 +276,7 @@ let package = Package(
         .target(
             name: "MocraConnectors",
             dependencies: [
-                "MocraConfiguration", "CMocraParquet", "MocraParquet", "CMocraClients", "COpenSSL", deque,
+                "MocraConfiguration", "MocraParquet", "CMocraClients", "COpenSSL", deque,
             ],
             swiftSettings: swiftSettings),
 

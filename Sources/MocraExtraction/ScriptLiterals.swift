@@ -1,6 +1,6 @@
-internal import CMocraJSON
+internal import MocraJSON
 
-/// The data in JavaScript source, as JSON. See mocra_script.h for what counts as a literal.
+/// The data in JavaScript source, as JSON. See `ScriptScanner` for what counts as a literal.
 enum ScriptLiterals {
     /// A parsed literal, and the offset in the script at which it ends.
     typealias Literal = (document: JSONDocument, end: Int)
@@ -16,19 +16,11 @@ enum ScriptLiterals {
     {
         let global = name.map { $0.hasPrefix("window.") ? String($0.dropFirst("window.".count)) : $0 }
         var found: [Literal] = []
-        unsafe (global ?? "").withCString { name in
-            unsafe script.withUnsafeBufferPointer { script in
-                let scan = unsafe mocra_script_scan_new(
-                    script.baseAddress, script.count, global == nil ? nil : name)
-                defer { unsafe mocra_script_scan_free(scan) }
-                var value = unsafe mocra_script_value()
-                while found.count < count, unsafe mocra_script_next(scan, &value) {
-                    let json = unsafe UnsafeBufferPointer(start: value.json, count: value.length)
-                    let text = unsafe String(decoding: json, as: UTF8.self)
-                    if let document = try? JSONDocument(Array(text.utf8).span, faults: faults) {
-                        found.append((document, unsafe value.end))
-                    }
-                }
+        var scanner = ScriptScanner(script.span, name: global)
+        while found.count < count, let literal = scanner.next() {
+            let json = Array(String(decoding: literal.json, as: UTF8.self).utf8)
+            if let document = try? JSONDocument(json.span, faults: faults) {
+                found.append((document, literal.end))
             }
         }
         return found

@@ -1,3 +1,5 @@
+import MocraJSON
+
 /// Which columns a table has.
 public enum CSVColumns: Sendable, Equatable {
     /// Exactly these; other fields of items are left out.
@@ -46,7 +48,7 @@ package struct CSVTable: Sendable {
     let takesRest: Bool
     package var escaping = FormulaEscaping.formulas
     private var separator: Separator
-    /// The column names as JSON strings, for matching against items.
+    /// The bytes of the column names, for matching against items.
     private var keys: [[UInt8]] = []
     /// Items held until the columns are known.
     private var held: [UInt8] = []
@@ -67,11 +69,7 @@ package struct CSVTable: Sendable {
 
     private mutating func set(_ names: [String]) {
         self.names = names
-        keys = names.map { name in
-            var writer = JSONWriter()
-            writer.string(name)
-            return writer.bytes
-        }
+        keys = names.map { Array($0.utf8) }
     }
 
     // MARK: The header
@@ -162,14 +160,10 @@ package struct CSVTable: Sendable {
         var known: Set<String> = [Self.restName]
         let lines = held
         held = []
-        try forEachLine(lines) { line throws(Fault) in
-            var members = JSONLineMembers(line)
-            while let member = try Self.next(&members) {
-                var name: [UInt8] = []
-                try Self.read { () throws(JSONLineMembers.Fault) in
-                    try members.appendText(member.name, to: &name)
-                }
-                let text = String(decoding: name, as: UTF8.self)
+        try Self.forEachItem(in: lines) { line, index in
+            index.forEachMember { name, _ in
+                let text = String(
+                    decoding: JSONString.unescaped(line.extracting(name.content)), as: UTF8.self)
                 if known.insert(text).inserted { found.append(text) }
             }
         }
@@ -180,50 +174,49 @@ package struct CSVTable: Sendable {
     private func rows(of lines: [UInt8]) throws(Fault) -> [UInt8] {
         var rows: [UInt8] = []
         rows.reserveCapacity(lines.count)
-        var cells = [Range<Int>?](repeating: nil, count: keys.count)
-        try forEachLine(lines) { line throws(Fault) in
-            try append(line, &cells, to: &rows)
-        }
+        var cells = [Int?](repeating: nil, count: keys.count)
+        try Self.forEachItem(in: lines) { append($0, $1, &cells, to: &rows) }
         return rows
     }
 
-    private func forEachLine(
-        _ lines: [UInt8], _ body: (Span<UInt8>) throws(Fault) -> Void
+    private static func forEachItem(
+        in lines: [UInt8], _ body: (Span<UInt8>, borrowing JSONIndex) -> Void
     ) throws(Fault) {
-        let all = lines.span
+        var index = JSONIndex()
         var start = 0
-        for position in 0..<all.count where all[position] == UInt8(ascii: "\n") {
-            try body(all.extracting(start..<position))
-            start = position + 1
+        while let end = lines.span.offset(of: UInt8(ascii: "\n"), from: start) {
+            let line = lines.span.extracting(start..<end)
+            guard index.parseObject(line) else {
+                throw Fault(reason: "CSV output requires each item to be a JSON object")
+            }
+            body(line, index)
+            start = end + 1
         }
     }
 
-    /// Appends one item's row. `cells` is scratch space, with one entry per column.
+    /// Appends one item's row. `cells` is scratch space, for the node of each column.
     private func append(
-        _ line: Span<UInt8>, _ cells: inout [Range<Int>?], to rows: inout [UInt8]
-    ) throws(Fault) {
-        for index in cells.indices { cells[index] = nil }
+        _ line: Span<UInt8>, _ index: borrowing JSONIndex, _ cells: inout [Int?], to rows: inout [UInt8]
+    ) {
+        for column in cells.indices { cells[column] = nil }
         var rest: [UInt8] = []
-        var members = JSONLineMembers(line)
         // Items usually have their fields in the same order, so try the next column first.
         var expected = 0
-        while let member = try Self.next(&members) {
-            let name = line.extracting(member.name)
-            if let column = column(of: name, expected), cells[column] == nil {
-                cells[column] = member.value
+        index.forEachMember { name, value in
+            if let column = line.withMeaning(of: name, { column(of: $0, expected) }), cells[column] == nil {
+                cells[column] = value
                 expected = column + 1
             } else if takesRest {
                 rest.append(rest.isEmpty ? UInt8(ascii: "{") : UInt8(ascii: ","))
-                Self.copy(name, to: &rest)
+                Self.copy(line.extracting(name.source), to: &rest)
                 rest.append(UInt8(ascii: ":"))
-                Self.copy(line.extracting(member.value), to: &rest)
+                Self.copy(line.extracting(index[value].source), to: &rest)
             }
         }
         let start = rows.count
-        for (index, cell) in cells.enumerated() {
-            if index > 0 { rows.append(separator.rawValue) }
-            guard let cell else { continue }
-            try append(cell, of: members, to: &rows)
+        for (column, cell) in cells.enumerated() {
+            if column > 0 { rows.append(separator.rawValue) }
+            if let cell { append(index[cell], of: line, to: &rows) }
         }
         if takesRest {
             if !cells.isEmpty { rows.append(separator.rawValue) }
@@ -236,34 +229,18 @@ package struct CSVTable: Sendable {
 
     private func column(of name: Span<UInt8>, _ expected: Int) -> Int? {
         if expected < keys.count, Self.isSame(keys[expected], name) { return expected }
-        if let column = keys.firstIndex(where: { Self.isSame($0, name) }) { return column }
-        // Another encoder may escape the name differently, so compare it unescaped.
-        for index in 0..<name.count where name[index] == UInt8(ascii: "\\") {
-            var text: [UInt8] = []
-            guard (try? JSONLineMembers(name).appendText(0..<name.count, to: &text)) != nil else {
-                return nil
-            }
-            return names?.firstIndex(of: String(decoding: text, as: UTF8.self))
-        }
-        return nil
+        return keys.firstIndex { Self.isSame($0, name) }
     }
 
-    private func append(
-        _ value: Range<Int>, of members: borrowing JSONLineMembers, to rows: inout [UInt8]
-    ) throws(Fault) {
-        var text: [UInt8] = []
-        if members.line[value.lowerBound] == UInt8(ascii: "\"") {
-            try Self.read { () throws(JSONLineMembers.Fault) in try members.appendText(value, to: &text) }
-            if text.isEmpty {
-                rows += Array("\"\"".utf8)
-                return
-            }
-            text = escaped(text)
-        } else {
-            Self.copy(members.line.extracting(value), to: &text)
-            if text == Array("null".utf8) { return }
+    private func append(_ value: JSONIndex.Node, of line: Span<UInt8>, to rows: inout [UInt8]) {
+        guard value.kind != .null else { return }
+        guard !value.content.isEmpty else {
+            rows += Array("\"\"".utf8)
+            return
         }
-        append(text, to: &rows)
+        var text: [UInt8] = []
+        line.withMeaning(of: value) { Self.copy($0, to: &text) }
+        append(value.kind == .string ? escaped(text) : text, to: &rows)
     }
 
     // MARK: Helpers
@@ -300,21 +277,5 @@ package struct CSVTable: Sendable {
         guard key.count == name.count else { return false }
         for index in 0..<key.count where key[index] != name[index] { return false }
         return true
-    }
-
-    private static func next(
-        _ members: inout JSONLineMembers
-    ) throws(Fault) -> JSONLineMembers.Member? {
-        try read { () throws(JSONLineMembers.Fault) in try members.next() }
-    }
-
-    private static func read<Value>(
-        _ body: () throws(JSONLineMembers.Fault) -> Value
-    ) throws(Fault) -> Value {
-        do throws(JSONLineMembers.Fault) {
-            return try body()
-        } catch {
-            throw Fault(reason: "CSV output requires each item to be a JSON object")
-        }
     }
 }

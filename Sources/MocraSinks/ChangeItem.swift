@@ -1,4 +1,5 @@
 package import MocraFastPath
+internal import MocraJSON
 
 /// An item taken apart into its members, to be compared with an earlier version and written as a change.
 package struct ChangeItem: Sendable {
@@ -19,25 +20,27 @@ package struct ChangeItem: Sendable {
     /// An item that is not an object becomes the member `value`. Members with a reserved name get the prefix
     /// `item_`.
     package init(_ line: [UInt8]) {
-        var reader = JSONLineMembers(line.span)
-        do {
-            while let member = try reader.next() {
-                var name = line[member.name]
-                if Self.reservedNames.contains(name) { name = ArraySlice("\"item_".utf8) + name.dropFirst() }
-                members.append((name, line[member.value]))
-            }
-        } catch {
+        var index = JSONIndex()
+        guard index.parseObject(line.span) else {
             members = [(Self.quoted("value"), line[...])]
+            return
+        }
+        index.forEachMember { written, value in
+            var name = line[written.source]
+            if Self.reservedNames.contains(name) { name = ArraySlice("\"item_".utf8) + name.dropFirst() }
+            members.append((name, line[index[value].source]))
         }
     }
 
     /// The item in a row of an upsert table, without the members that `line` has added.
     package static func original(of row: [UInt8]) -> [UInt8] {
         var bytes: [UInt8] = [UInt8(ascii: "{")]
-        var reader = JSONLineMembers(row.span)
-        while let member = try? reader.next() {
-            let name = row[member.name]
-            if !reservedNames.contains(name) { append(name, row[member.value], to: &bytes) }
+        var index = JSONIndex()
+        if index.parseObject(row.span) {
+            index.forEachMember { written, value in
+                let name = row[written.source]
+                if !reservedNames.contains(name) { append(name, row[index[value].source], to: &bytes) }
+            }
         }
         if bytes.count > 1 { bytes.removeLast() }
         return bytes + [UInt8(ascii: "}")]
@@ -48,12 +51,10 @@ package struct ChangeItem: Sendable {
         let lines = items.splitLines
         guard lines.contains(where: { $0.starts(with: sourcePrefix) }) else { return items }
         var bytes: [UInt8] = []
+        var index = JSONIndex()
         for line in lines {
-            var reader = JSONLineMembers(line.span)
-            var end = 0
-            if line.starts(with: sourcePrefix), let first = try? reader.next() {
-                end = first.value.upperBound
-            }
+            let hasSource = line.starts(with: sourcePrefix) && index.parseObject(line.span)
+            let end = hasSource ? index[2].source.upperBound : 0
             bytes.append(UInt8(ascii: "{"))
             bytes += line.dropFirst(end + 1)
             bytes.append(UInt8(ascii: "\n"))

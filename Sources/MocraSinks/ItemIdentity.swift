@@ -1,4 +1,5 @@
 import MocraFastPath
+import MocraJSON
 
 extension ItemBatch {
     /// The items with their ids. Complexity: O(size of the lines).
@@ -12,8 +13,12 @@ extension ItemBatch {
         var ids: [String] = []
         ids.reserveCapacity(count)
         var all = page
+        var index = JSONIndex()
         for (position, line) in splitLines.enumerated() {
-            let content = source.hasCrawlFields ? Self.pageContent(line.span) : URLFingerprint(line.span)
+            // A middleware may have replaced the item with a value that is not an object.
+            let content =
+                source.hasCrawlFields && index.parseObject(line.span)
+                ? Self.pageContent(line.span, parsedAs: index) : URLFingerprint(line.span)
             let hash = page.mixed(with: URLFingerprint(high: 0, low: UInt64(position))).mixed(with: content)
             all = all.mixed(with: hash)
             ids.append(Self.id(run, hash))
@@ -45,20 +50,16 @@ extension ItemBatch {
     ].map { Array("\"\($0)\"".utf8) }
 
     /// The hash of an item without its crawl fields.
-    private static func pageContent(_ line: Span<UInt8>) -> URLFingerprint {
+    private static func pageContent(_ line: Span<UInt8>, parsedAs index: borrowing JSONIndex)
+        -> URLFingerprint
+    {
         var hash = URLFingerprint(high: 0, low: 0)
-        var members = JSONLineMembers(line)
-        do {
-            while let member = try members.next() {
-                if isCrawlField(line.extracting(member.name)) { continue }
-                let text = line.extracting(member.name.lowerBound..<member.value.upperBound)
-                hash = hash.mixed(with: URLFingerprint(text))
-            }
-            return hash
-        } catch {
-            // A middleware replaced the item with a value that is not an object.
-            return URLFingerprint(line)
+        index.forEachMember { name, value in
+            if isCrawlField(line.extracting(name.source)) { return }
+            let text = line.extracting(name.source.lowerBound..<index[value].source.upperBound)
+            hash = hash.mixed(with: URLFingerprint(text))
         }
+        return hash
     }
 
     private static func isCrawlField(_ name: Span<UInt8>) -> Bool {

@@ -25,13 +25,19 @@ final class ParquetOutput: ItemOutput {
     }
 
     let files: OutputFiles
+    private let types: [DeclaredFieldType]
+    private let onWarning: @Sendable (String) -> Void
     private let state: Mutex<State>
     /// Has its own lock, so that a progress report never waits for a row group.
     private let misfitTotals: Mutex<(count: Int, column: String)> = Mutex((0, ""))
     private let nameWarning = Mutex<CrawlWarning?>(nil)
 
-    init(path: String, rotateBytes: Int?, appending: Bool, schema: [UInt8]) {
-        files = OutputFiles(path: path, format: "parquet", rotateBytes: rotateBytes, appending: appending)
+    init(path: String, rotateBytes: Int?, context: SinkContext) {
+        files = OutputFiles(
+            path: path, format: "parquet", rotateBytes: rotateBytes, appending: context.isResuming)
+        types = context.fieldTypes
+        onWarning = context.onWarning
+        let schema = ParquetSchema.declaring(context.columns, types: types)
         state = Mutex(State(number: rotateBytes == nil ? 0 : 1, schema: schema))
     }
 
@@ -128,7 +134,7 @@ final class ParquetOutput: ItemOutput {
         } else if let known = claim.wholeDigest, !claim.mayBeAhead {
             guard [0, known].contains(try ExistingFile(path).digest()) else { throw .foreign(path) }
         }
-        let rows = Int(try ParquetPart(loading: path, owner: owner)?.writer.rowCount ?? 0)
+        let rows = Int(try ParquetPart(loading: path, types: types, owner: owner)?.writer.rowCount ?? 0)
         guard rows >= end.length else { throw .changed(path: path, committed: UInt64(end.length)) }
         guard rows == end.length || claim.mayBeAhead || rows - end.length <= claim.pending().count else {
             throw .foreign(path)
@@ -182,7 +188,7 @@ final class ParquetOutput: ItemOutput {
     }
 
     private func load(_ number: Int) throws(SinkError) -> ParquetPart? {
-        try ParquetPart(loading: files.path(number), owner: owner)
+        try ParquetPart(loading: files.path(number), types: types, owner: owner)
     }
 
     private func open(_ state: inout State) throws(SinkError) {
@@ -206,7 +212,8 @@ final class ParquetOutput: ItemOutput {
     }
 
     private func createPart(_ state: inout State) throws(SinkError) {
-        state.part = try ParquetPart(creating: files.path(state.number), schema: state.schema, owner: owner)
+        state.part = try ParquetPart(
+            creating: files.path(state.number), schema: state.schema, types: types, owner: owner)
         if state.commits { try state.part?.commit() }
     }
 
@@ -229,6 +236,7 @@ final class ParquetOutput: ItemOutput {
         defer { (state.part, state.isFull) = (nil, false) }
         try part.finish()
         countMisfits(state)
+        if state.number > 1, let warning = part.writer.wideningWarning(in: path) { onWarning(warning) }
         state.earlierMisfits += part.writer.misfits.count
         state.schema = part.writer.schema ?? state.schema
         let warning = CrawlWarning.similarColumns(ParquetSchema.names(in: state.schema), in: path)

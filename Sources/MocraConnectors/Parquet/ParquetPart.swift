@@ -32,25 +32,28 @@ struct ParquetPart: Sendable {
     private var checkpointedBytes: UInt64 = 0
 
     /// Starts an empty part in place of any earlier one.
-    init(creating path: String, schema: [UInt8], owner: UInt32) throws(SinkError) {
+    init(creating path: String, schema: [UInt8], types: [DeclaredFieldType], owner: UInt32) throws(SinkError)
+    {
         self.path = path
         self.owner = owner
         isDurable = false
-        writer = try ParquetWriter(locking: path + Self.partialSuffix, name: path, creating: true)
+        writer = try ParquetWriter(
+            locking: path + Self.partialSuffix, name: path, creating: true, types: types)
         try Self.remove([path + Self.spoolSuffix, path])
         try writer.start(schema: schema)
         watch = writer.watch(at: path + Self.partialSuffix)
     }
 
     /// Loads every row that an earlier process left. Returns nil if there is no part.
-    init?(loading path: String, owner: UInt32) throws(SinkError) {
+    init?(loading path: String, types: [DeclaredFieldType], owner: UInt32) throws(SinkError) {
         self.path = path
         self.owner = owner
         if Self.isUnfinished(path) {
-            writer = try ParquetWriter(locking: path + Self.partialSuffix, name: path, creating: false)
+            writer = try ParquetWriter(
+                locking: path + Self.partialSuffix, name: path, creating: false, types: types)
             try replaySpool()
         } else if Self.hasContent(path) {
-            writer = try ParquetWriter(locking: path, name: path, creating: false)
+            writer = try ParquetWriter(locking: path, name: path, creating: false, types: types)
             try writer.reopen()
             isFinished = true
         } else {
@@ -190,10 +193,10 @@ struct ParquetPart: Sendable {
         }
         let length = Self.number(content.prefix(4))
         guard length <= content.count - 8 else { throw .damagedParquet(path) }
-        try writer.restore(checkpoint: content.dropFirst(8).prefix(length))
+        try writer.restore(checkpoint: Array(content.dropFirst(8).prefix(length)))
         // A crash may have cut the last line.
         let lines = content.dropFirst(8 + length)
-        if let end = lines.lastIndex(of: UInt8(ascii: "\n")) { try writer.write(lines[...end]) }
+        if let end = lines.lastIndex(of: UInt8(ascii: "\n")) { try writer.write(Array(lines[...end])) }
     }
 
     private func move(from source: String, to target: String) throws(SinkError) {

@@ -1,6 +1,6 @@
 internal import MocraConfiguration
 
-/// The JSON that describes a file's columns to the encoder. mocra_parquet.h gives its format.
+/// The JSON that describes a file's columns to the encoder. `ParquetEncoder` gives its format.
 enum ParquetSchema {
     /// Returns the schema for `columns`. A field whose declared types are missing or disagree gets no type,
     /// so the encoder infers it from the first items.

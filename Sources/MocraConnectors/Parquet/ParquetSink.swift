@@ -8,8 +8,7 @@ final class ParquetSink: FileSink, WarningSource {
     /// Checks the path. No file changes before the first write, commit or rewind.
     init(path: String, rotateBytes: Int?, context: SinkContext) throws(SinkError) {
         let output = ParquetOutput(
-            path: try Self.target(of: path), rotateBytes: rotateBytes, appending: context.isResuming,
-            schema: ParquetSchema.declaring(context.columns, types: context.fieldTypes))
+            path: try Self.target(of: path), rotateBytes: rotateBytes, context: context)
         try output.files.requireNoOtherWriter()
         writer = ItemWriter(output, capacity: context.capacity)
     }

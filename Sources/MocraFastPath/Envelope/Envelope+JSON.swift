@@ -109,19 +109,12 @@ extension Envelope {
 
     /// Whether the bytes are a JSON object that can be embedded verbatim and read back unchanged.
     private static func isJSONObject(_ bytes: [UInt8]) -> Bool {
-        guard bytes.first == UInt8(ascii: "{"), bytes.last == UInt8(ascii: "}"), isUTF8(bytes.span) else {
-            return false
-        }
+        guard bytes.first == UInt8(ascii: "{"), bytes.last == UInt8(ascii: "}") else { return false }
         // JSON allows line breaks between values, but an envelope must be one line.
         guard !bytes.contains(0x0a), !bytes.contains(0x0d) else { return false }
         var reader = JSONReader(bytes.span)
-        do throws(EnvelopeError) {
-            // It will be nested one level inside the envelope.
-            try reader.skipValue(depth: 1)
-        } catch {
-            return false
-        }
-        return reader.position == bytes.count
+        // It will be nested one level inside the envelope.
+        return (try? reader.parse(depthMax: JSONReader.depthMax - 1)) != nil
     }
 
     private static func quotedBase64(_ bytes: [UInt8]) -> [UInt8] {

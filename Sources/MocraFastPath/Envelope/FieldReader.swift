@@ -1,6 +1,6 @@
 /// Reads one message, or a JSON envelope, in either codec. Request fields in ascending numeric order.
 /// Unrequested fields are skipped, and missing ones read as empty.
-struct FieldReader: ~Escapable {
+struct FieldReader: ~Copyable, ~Escapable {
     let codec: EnvelopeCodec
     private var reader: MessagePackReader
     /// Map entries not yet started.
@@ -9,7 +9,6 @@ struct FieldReader: ~Escapable {
     private var next: Int?
     private var last = -1
     private var text: JSONReader
-    private var members = JSONMembers()
 
     /// Starts reading the map or object that spans all of `bytes`.
     @_lifetime(copy bytes)
@@ -26,39 +25,9 @@ struct FieldReader: ~Escapable {
                 throw .messagePack(error)
             }
         case .json:
-            guard isUTF8(bytes) else { throw .json(.invalidString, offset: 0) }
-            try index()
+            try text.parse()
+            try text.requireUniqueNames()
         }
-    }
-
-    /// Checks the whole object, and remembers where its values are.
-    @_lifetime(self: copy self)
-    private mutating func index() throws(EnvelopeError) {
-        try text.expect(UInt8(ascii: "{"))
-        if !text.take(UInt8(ascii: "}")) {
-            repeat {
-                _ = text.peek()
-                let start = text.position
-                let isPlain = try text.skipString()
-                let end = text.position
-                try text.expect(UInt8(ascii: ":"))
-                _ = text.peek()
-                let isNew: Bool
-                if isPlain {
-                    let name = text.input.extracting((start + 1)..<(end - 1))
-                    isNew = members.append(name, value: text.position)
-                } else {
-                    var name = JSONReader(text.input.extracting(start..<end))
-                    let bytes = Array(try name.readString().utf8)
-                    isNew = members.append(bytes.span, value: text.position)
-                }
-                guard isNew else { throw text.fault(.duplicateName) }
-                try text.skipValue(depth: 1)
-            } while text.take(UInt8(ascii: ","))
-            try text.expect(UInt8(ascii: "}"))
-        }
-        try text.finish()
-        if let position = members.duplicate() { throw .json(.duplicateName, offset: position) }
     }
 
     /// Validates the remaining fields and rejects trailing data.
@@ -136,8 +105,7 @@ struct FieldReader: ~Escapable {
     mutating func readStrings(_ number: Int, _ name: String) throws(EnvelopeError) -> [String] {
         guard try find(number, name) else { return [] }
         var values: [String] = []
-        var array = try beginArray()
-        while try advance(&array) { values.append(try string()) }
+        for _ in 0..<(try beginArray()) { values.append(try string()) }
         return values
     }
 
@@ -145,8 +113,7 @@ struct FieldReader: ~Escapable {
     mutating func readIntegers(_ number: Int, _ name: String) throws(EnvelopeError) -> [UInt32] {
         guard try find(number, name) else { return [] }
         var values: [UInt32] = []
-        var array = try beginArray()
-        while try advance(&array) { values.append(try integer()) }
+        for _ in 0..<(try beginArray()) { values.append(try integer()) }
         return values
     }
 
@@ -154,16 +121,9 @@ struct FieldReader: ~Escapable {
     mutating func readHeaders(_ number: Int, _ name: String) throws(EnvelopeError) -> [HeaderField] {
         guard try find(number, name) else { return [] }
         var fields: [HeaderField] = []
-        var array = try beginArray()
-        while try advance(&array) {
-            var pair = try beginArray()
-            var parts: [String] = []
-            while try advance(&pair) {
-                guard parts.count < 2 else { throw .invalid(name) }
-                parts.append(try string())
-            }
-            guard parts.count == 2 else { throw .invalid(name) }
-            fields.append(HeaderField(parts[0], parts[1]))
+        for _ in 0..<(try beginArray()) {
+            guard try beginArray() == 2 else { throw .invalid(name) }
+            fields.append(HeaderField(try string(), try string()))
         }
         return fields
     }
@@ -173,18 +133,12 @@ struct FieldReader: ~Escapable {
     mutating func readAttempts(_ number: Int, _ name: String) throws(EnvelopeError) -> [FailedAttempt] {
         guard try find(number, name) else { return [] }
         var attempts: [FailedAttempt] = []
-        var array = try beginArray()
-        while try advance(&array) {
-            var parts = try beginArray()
-            guard try advance(&parts) else { throw .invalid(name) }
+        for _ in 0..<(try beginArray()) {
+            guard try beginArray() == 4 else { throw .invalid(name) }
             let time: UInt64 = try integer()
-            guard try advance(&parts) else { throw .invalid(name) }
             var attempt = FailedAttempt(time: time, error: try string())
-            guard try advance(&parts) else { throw .invalid(name) }
             attempt.text = try string()
-            guard try advance(&parts) else { throw .invalid(name) }
             attempt.status = try integer()
-            guard try !advance(&parts) else { throw .invalid(name) }
             attempts.append(attempt)
         }
         return attempts
@@ -193,14 +147,11 @@ struct FieldReader: ~Escapable {
     /// A JSON value's raw bytes, or nil if the field is missing. JSON only.
     @_lifetime(self: copy self)
     mutating func readJSON(_ name: String) throws(EnvelopeError) -> [UInt8]? {
-        guard let start = members.value(of: name) else { return nil }
-        text.position = start
-        try text.skipValue()
-        return Array(copying: text.input.extracting(start..<text.position))
+        text.seek(name) ? text.source : nil
     }
 
     /// Whether the object has this field. JSON only.
-    func has(_ name: String) -> Bool { members.contains(name) }
+    func has(_ name: String) -> Bool { text.contains(name) }
 
     // MARK: Finding a field
 
@@ -224,11 +175,7 @@ struct FieldReader: ~Escapable {
     /// Moves to this field's value. Returns false if the field is missing.
     @_lifetime(self: copy self)
     private mutating func find(_ number: Int, _ name: String) throws(EnvelopeError) -> Bool {
-        if codec == .json {
-            guard let start = members.value(of: name) else { return false }
-            text.position = start
-            return true
-        }
+        if codec == .json { return text.seek(name) }
         do throws(MessagePackError) {
             while true {
                 if let field = next {
@@ -248,37 +195,13 @@ struct FieldReader: ~Escapable {
 
     // MARK: Arrays and scalars
 
-    /// `left` counts the remaining MessagePack elements. `isFresh` marks the start of a JSON array.
-    private struct ArrayState {
-        var left = 0
-        var isFresh = true
-    }
-
+    /// Moves to an array's first element, and returns their number.
     @_lifetime(self: copy self)
-    private mutating func beginArray() throws(EnvelopeError) -> ArrayState {
-        if codec == .json {
-            guard text.take(UInt8(ascii: "[")) else { throw text.fault(.mismatch) }
-            return ArrayState()
-        }
-        do throws(MessagePackError) {
-            return ArrayState(left: try reader.readArrayHeader())
-        } catch {
+    private mutating func beginArray() throws(EnvelopeError) -> Int {
+        guard codec == .messagePack else { return try text.readArrayHeader() }
+        do throws(MessagePackError) { return try reader.readArrayHeader() } catch {
             throw .messagePack(error)
         }
-    }
-
-    /// Moves to the array's next element. Returns false at its end.
-    @_lifetime(self: copy self)
-    private mutating func advance(_ array: inout ArrayState) throws(EnvelopeError) -> Bool {
-        defer { array.isFresh = false }
-        guard codec == .json else {
-            array.left -= 1
-            return array.left >= 0
-        }
-        if array.isFresh { return !text.take(UInt8(ascii: "]")) }
-        if text.take(UInt8(ascii: ",")) { return true }
-        try text.expect(UInt8(ascii: "]"))
-        return false
     }
 
     @_lifetime(self: copy self)

@@ -83,6 +83,19 @@ def test_declared_types(lab: Lab) -> None:
     assert read_rows([lab.directory / "items.parquet"])[0]["_other"] is None
 
 
+def test_whole_numbers_take_later_fractions(lab: Lab) -> None:
+    items = [{"id": 2**62 + n, "price": 10, "stock": n, "text": f"{n} " * 300} for n in range(40)]
+    items[-1] |= {"id": 0.5, "price": 10.5}
+    serve_items(lab, items, 10, stock={"type": "int"})
+    flags = ("--module", "api.toml", *FAST, "--concurrency=1", "-o", "items.parquet", "--rotate=1kB")
+    run(lab, "crawl", *flags, "--max-pages=2", code=4)
+    done = run(lab, "crawl", "--resume", ".mocra/api", "--max-pages=-")
+    assert 'the column "price" now has fractions' in done.stderr
+    query = "SELECT sum(price), max(id), count(_other) FROM read_parquet(?, union_by_name = true)"
+    found = duckdb.execute(query, [str(lab.directory / "items-*.parquet")]).fetchone()
+    assert found == (400.5, 2**62 + 38, 1)
+
+
 def test_site_replay_and_fields(lab: Lab) -> None:
     pages = {"/": links("/a", "/moved", "/bad", "/gone"), "/a": article("a"), "/moved": redirect("/b")}
     site = Site(lab, pages | {"/b": article("b"), "/bad": Reply(b"<title>\xff\xed\xa0</title>")})

@@ -28,7 +28,7 @@ class Converter:
     def __call__(self, lines: bytes, schema: str | int = INFER, *group_bytes: int, error: str = "") -> Path:
         command = list(map(str, [self.program, self.path, schema, *group_bytes]))
         done = subprocess.run(command, input=lines, capture_output=True, timeout=120)
-        assert (done.returncode, done.stderr.decode().strip()) == (bool(error), error), done.stderr
+        assert (done.returncode, done.stdout.decode().strip()) == (bool(error), error), done.stderr
         return self.path
 
 
@@ -67,10 +67,22 @@ def check_types_are_inferred_again(convert: Converter) -> None:
 
     # A complete sample is final.
     convert(as_lines([{"a": 1}] * 20), INFER, 100)
-    assert read_rows([convert(as_lines([{"a": 1.5}]), 20, 100)])[-1]["_other"] == {"a": 1.5}
+    assert read_rows([convert(as_lines([{"a": "x"}] * 40), 20, 100)])[-1]["_other"] == {"a": "x"}
 
 
-def check_statistics(path: Path) -> None:
+def check_integers_take_later_fractions(convert: Converter) -> None:
+    early = [{"first": n, "id": 2**62 * (n == 7) + n, "price": n % 3, "sizes": [n, None]} for n in range(900)]
+    late = [{"sizes": [1.5, "x"], "price": 2**63}, {"price": 10.5, "id": 0.5, "sizes": [1, 2.5]}]
+    late += [{"first": 1e-3}, {"price": 2**53 + 1}, *early]
+    for kept in (900, 1000):
+        convert(as_lines([*early, *late][: kept + 1]), INFER, 3200)
+        path = convert(as_lines([*early, *late][kept:]), kept, 3200)
+        assert list(column_types(path).values())[:-1] == ["double", "int64", "double", TYPES["weights"]]
+        check_items([path], early + late)
+        check_statistics(path, id_=800)
+
+
+def check_statistics(path: Path, id_: int = 3210) -> None:
     file, encodings = pq.ParquetFile(path), set()
     assert file.num_row_groups > 5
     for number in range(file.num_row_groups):
@@ -91,9 +103,8 @@ def check_statistics(path: Path) -> None:
             else:
                 assert (statistics.min, statistics.max) == (least, most), chunk
     assert "RLE_DICTIONARY" in encodings
-    assert duckdb.execute("SELECT id FROM read_parquet(?) WHERE id = 3210", [str(path)]).fetchall() == [
-        (3210,)
-    ]
+    query = "SELECT DISTINCT id FROM read_parquet(?) WHERE id = ?"
+    assert duckdb.execute(query, [str(path), id_]).fetchall() == [(id_,)]
 
 
 def check_invalid_text(convert: Converter) -> None:
@@ -129,7 +140,7 @@ def check_unusual_items(convert: Converter) -> None:
     assert len(column_types(convert.path)) == 1001
     large = [{"text": "a"}, {"text": "é" * 20_000_000}, {"text": "b"}]
     check_items([convert(as_lines(large))], large)
-    convert(b" " * (257 << 20), error="Message too long")
+    convert(b" " * (257 << 20), error="oversizedLine")
 
 
 def check_foreign_and_damaged_files(convert: Converter) -> None:
@@ -137,13 +148,14 @@ def check_foreign_and_damaged_files(convert: Converter) -> None:
     pq.write_table(pq.read_table(convert.path), convert.path)
     for other in (convert.path.read_bytes(), content[:-1], content[:40] + bytes(40) + content[80:]):
         convert.path.write_bytes(other)
-        convert(b"{}\n", 50, error="Bad message")
+        convert(b"{}\n", 50, error="damaged")
         assert convert.path.read_bytes() == other
 
 
 CHECKS = [
     check_generated_items,
     check_types_are_inferred_again,
+    check_integers_take_later_fractions,
     check_invalid_text,
     check_unusual_items,
     check_foreign_and_damaged_files,

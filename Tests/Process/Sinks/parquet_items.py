@@ -50,14 +50,18 @@ TYPES = {
 }
 
 
-def build_converter(directory: Path, *flags: str) -> Path:
-    """Compiles parquet_convert.c."""
-    sources = [*ROOT.glob("Sources/CMocraParquet/*.c"), ROOT / "Sources/CMocraJSON/json.c"]
-    includes = [f"-I{ROOT}/Sources/{name}/include" for name in ("CMocraParquet", "CMocraJSON")]
-    main, program = Path(__file__).with_name("parquet_convert.c"), directory / "parquet_convert"
-    command = ["clang", "-D_GNU_SOURCE", *flags, *includes, *sources, main, "-lzstd", "-o", program]
-    subprocess.run(list(map(str, command)), check=True)
-    return program
+def build_converter(directory: Path) -> Path:
+    """Compiles parquet_convert.swift and the encoder as one module."""
+    sources, parser = ROOT / "Sources", ROOT / "Sources/CMocraJSON"
+    (directory / "module.modulemap").write_text(f'module CMocraJSON {{ umbrella "{parser}/include" }}')
+    subprocess.run(["clang", "-c", f"-I{parser}/include", parser / "json.c"], cwd=directory, check=True)
+    files = [*sources.glob("MocraParquet/**/*.swift"), *sources.glob("MocraJSON/*.swift")]
+    files += [Path(__file__).with_name("parquet_convert.swift"), "json.o"]
+    flags = "-O -wmo -swift-version 6 -enable-experimental-feature Lifetimes -suppress-warnings -lzstd"
+    flags += " -package-name mocra -module-name MocraJSON -o parquet_convert -I ."
+    command = ["swiftc", *flags.split(), "-I", sources / "System/CZstd", *files]
+    subprocess.run(command, cwd=directory, check=True)
+    return directory / "parquet_convert"
 
 
 def generate(seed: int, count: int) -> list[Item]:

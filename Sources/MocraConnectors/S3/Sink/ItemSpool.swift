@@ -44,7 +44,7 @@ actor ItemSpool {
         encoder = PartEncoder(
             destination: uploader.destination, spool: uploader.spool, columns: context.columns,
             fieldTypes: context.fieldTypes, onProgress: uploader.client.noteProgress,
-            onMisfits: uploader.addMisfits)
+            onMisfits: uploader.addMisfits, onWarning: context.onWarning)
     }
 
     deinit { thread.stop() }

@@ -22,6 +22,7 @@ struct PartEncoder: Sendable {
     let onProgress: @Sendable () -> Void
     /// Gets the number of a Parquet part's values that did not fit their column, and the first such column.
     let onMisfits: @Sendable (Int, String) -> Void
+    let onWarning: @Sendable (String) -> Void
 
     /// Returns the file to upload, and its number of items.
     func encode(_ source: String) throws(SinkError) -> (file: String, items: Int) {
@@ -51,6 +52,9 @@ struct PartEncoder: Sendable {
         try spool.access(outputFile(source)) { _ throws(FileDescriptor.Failure) in try memory?.store() }
         let (count, column) = writer.misfits
         onMisfits(count, column)
+        if format.parquetSchema != nil, let warning = writer.wideningWarning(in: destination.location.place) {
+            onWarning(warning)
+        }
         format.parquetSchema = writer.schema.map { String(decoding: $0, as: UTF8.self) }
         return items
     }
