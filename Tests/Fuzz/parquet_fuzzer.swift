@@ -73,7 +73,9 @@ private func check(_ lines: [UInt8]) throws {
         encoder.firstWidened != nil || encoder.misfits.count > 0 && lines.contains(where: ".eE".utf8.contains)
 
     // A sample that is rebuilt from rows has another length, and so may end at another line.
-    let isProvisional = memmem(whole, whole.count, "mocra.declared_schema", 21) != nil
+    let footerBytes = Int(whole.span.load(UInt32.self, at: whole.count - 8))
+    let footer = try Footer.decoding(whole.span.extracting(droppingFirst: whole.count - 8 - footerBytes))
+    let isProvisional = footer.declaredSchema != nil
     try checkRewrite(.reopen(descriptor, options), lines, expected: isProvisional || mayWiden ? nil : whole)
     try replaceContent(whole)
     try checkRewrite(

@@ -112,9 +112,7 @@ extension Envelope {
         guard bytes.first == UInt8(ascii: "{"), bytes.last == UInt8(ascii: "}") else { return false }
         // JSON allows line breaks between values, but an envelope must be one line.
         guard !bytes.contains(0x0a), !bytes.contains(0x0d) else { return false }
-        var reader = JSONReader(bytes.span)
-        // It will be nested one level inside the envelope.
-        return (try? reader.parse(depthMax: JSONReader.depthMax - 1)) != nil
+        return JSONReader.isEmbeddable(bytes.span)
     }
 
     private static func quotedBase64(_ bytes: [UInt8]) -> [UInt8] {

@@ -1,6 +1,6 @@
 /// Reads one message, or a JSON envelope, in either codec. Request fields in ascending numeric order.
 /// Unrequested fields are skipped, and missing ones read as empty.
-struct FieldReader: ~Copyable, ~Escapable {
+struct FieldReader: ~Escapable {
     let codec: EnvelopeCodec
     private var reader: MessagePackReader
     /// Map entries not yet started.
@@ -24,9 +24,7 @@ struct FieldReader: ~Copyable, ~Escapable {
             } catch {
                 throw .messagePack(error)
             }
-        case .json:
-            try text.parse()
-            try text.requireUniqueNames()
+        case .json: try text.begin()
         }
     }
 

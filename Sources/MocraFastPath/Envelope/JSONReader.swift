@@ -3,35 +3,46 @@ internal import MocraJSON
 /// Reads the values of a JSON object exactly: it refuses repeated names and lone surrogates.
 ///
 /// Complexity: a lookup is O(1) if members are requested in document order, and O(n) otherwise.
-struct JSONReader: ~Copyable, ~Escapable {
+struct JSONReader: ~Escapable {
     /// The maximum nesting depth of arrays and objects.
-    static let depthMax = 128
+    private static let depthMax = 128
     /// Up to this many members, comparing names pairwise is faster than building a set.
     private static let comparedMax = 48
 
     private let input: Span<UInt8>
-    private var index = JSONIndex()
+    private var nodes: [JSONIndex.Node] = []
     /// The node that is read next.
-    private(set) var position = 0
+    private var position = 0
     /// The name at which the next lookup begins.
     private var nextName = 1
 
     @_lifetime(copy input)
     init(_ input: Span<UInt8>) { self.input = input }
 
-    /// Checks the whole text. Call it first.
-    mutating func parse(depthMax: Int = depthMax) throws(EnvelopeError) {
+    /// Whether a text is an object that can be a member's value.
+    static func isEmbeddable(_ text: Span<UInt8>) -> Bool {
+        (try? index(text, depthMax: depthMax - 1).count) != nil
+    }
+
+    private static func index(_ input: Span<UInt8>, depthMax: Int = depthMax) throws(EnvelopeError)
+        -> JSONIndex
+    {
         guard isUTF8(input) else { throw .json(.invalidString, offset: 0) }
+        var index = JSONIndex()
         do throws(JSONIndex.SyntaxError) {
             try index.parse(input, depthMax: depthMax)
         } catch {
             throw .json(JSONFault(error.problem), offset: error.offset)
         }
-        guard index[0].kind == .object else { throw fault(.unexpected) }
+        guard index[0].kind == .object else { throw .json(.unexpected, offset: 0) }
         if let offset = JSONString.loneSurrogate(in: input) { throw .json(.invalidString, offset: offset) }
+        return index
     }
 
-    func requireUniqueNames() throws(EnvelopeError) {
+    /// Checks the whole text. Call it first.
+    mutating func begin() throws(EnvelopeError) {
+        let index = try Self.index(input)
+        nodes = (0..<index.count).map { index[$0] }
         var seen = Set<[UInt8]>()
         let isLarge = index[0].count > Self.comparedMax
         try index.forEachMember { name, value throws(EnvelopeError) in
@@ -43,7 +54,7 @@ struct JSONReader: ~Copyable, ~Escapable {
     }
 
     private func fault(_ fault: JSONFault) -> EnvelopeError {
-        .json(fault, offset: index[position].source.lowerBound)
+        .json(fault, offset: nodes[position].source.lowerBound)
     }
 
     // MARK: Members
@@ -54,7 +65,7 @@ struct JSONReader: ~Copyable, ~Escapable {
     mutating func seek(_ name: String) -> Bool {
         guard let value = value(of: name) else { return false }
         position = value
-        nextName = index[value].next
+        nextName = nodes[value].next
         return true
     }
 
@@ -65,13 +76,13 @@ struct JSONReader: ~Copyable, ~Escapable {
 
     private func value(of name: Span<UInt8>, from start: Int) -> Int? {
         var node = start
-        for _ in 0..<index[0].count {
-            if node == index.count { node = 1 }
-            if input.withMeaning(of: index[node], { $0.count == name.count && $0.compared(with: name) == 0 })
+        for _ in 0..<nodes[0].count {
+            if node == nodes.count { node = 1 }
+            if input.withMeaning(of: nodes[node], { $0.count == name.count && $0.compared(with: name) == 0 })
             {
                 return node + 1
             }
-            node = index[node + 1].next
+            node = nodes[node + 1].next
         }
         return nil
     }
@@ -79,11 +90,12 @@ struct JSONReader: ~Copyable, ~Escapable {
     // MARK: Values
 
     mutating func readString() throws(EnvelopeError) -> String {
-        input.withMeaning(of: try take(.string)) { String(checked: $0) }
+        let node = try take(.string)
+        return input.withMeaning(of: node) { String(checked: $0) }
     }
 
     mutating func readBool() throws(EnvelopeError) -> Bool {
-        try take(index[position].kind == .true ? .true : .false).kind == .true
+        try take(nodes[position].kind == .true ? .true : .false).kind == .true
     }
 
     /// Only digits are accepted, not a fraction or an exponent.
@@ -99,12 +111,12 @@ struct JSONReader: ~Copyable, ~Escapable {
     mutating func readArrayHeader() throws(EnvelopeError) -> Int { try take(.array).count }
 
     /// The next value as it is written.
-    var source: [UInt8] { Array(copying: input.extracting(index[position].source)) }
+    var source: [UInt8] { Array(copying: input.extracting(nodes[position].source)) }
 
     private mutating func take(_ kind: JSONIndex.Kind) throws(EnvelopeError) -> JSONIndex.Node {
-        guard index[position].kind == kind else { throw fault(.mismatch) }
+        guard nodes[position].kind == kind else { throw fault(.mismatch) }
         position += 1
-        return index[position - 1]
+        return nodes[position - 1]
     }
 }
 

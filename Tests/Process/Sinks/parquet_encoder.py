@@ -72,7 +72,7 @@ def check_types_are_inferred_again(convert: Converter) -> None:
 
 def check_integers_take_later_fractions(convert: Converter) -> None:
     early = [{"first": n, "id": 2**62 * (n == 7) + n, "price": n % 3, "sizes": [n, None]} for n in range(900)]
-    late = [{"sizes": [1.5, "x"], "price": 2**63}, {"price": 10.5, "id": 0.5, "sizes": [1, 2.5]}]
+    late = [{"sizes": [1.5, "x"], "price": 2**63 + 1}, {"price": 10.5, "id": 0.5, "sizes": [1, 2.5]}]
     late += [{"first": 1e-3}, {"price": 2**53 + 1}, *early]
     for kept in (900, 1000):
         convert(as_lines([*early, *late][: kept + 1]), INFER, 3200)
