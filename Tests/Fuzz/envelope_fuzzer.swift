@@ -62,6 +62,7 @@ private func check<Message: EnvelopeMessage>(_ message: Message?) {
 }
 
 extension LinkedLibraries {
-    /// The real one is in the folder IO, which needs the C core.
+    /// The real ones are in the folder IO, which needs the C core.
     static var dnsVersion: String { "" }
+    static var http2Version: String { "" }
 }
