@@ -58,6 +58,11 @@ func systemLibrary(_ name: String, pkgConfig: String?, apt: String) -> Target {
 
 var deque: Target.Dependency { .product(name: "DequeModule", package: "swift-collections") }
 var heap: Target.Dependency { .product(name: "HeapModule", package: "swift-collections") }
+var logging: Target.Dependency { .product(name: "Logging", package: "swift-log") }
+var httpTypes: Target.Dependency { .product(name: "HTTPTypes", package: "swift-http-types") }
+var lifecycle: Target.Dependency { .product(name: "ServiceLifecycle", package: "swift-service-lifecycle") }
+var argumentParser: Target.Dependency { .product(name: "ArgumentParser", package: "swift-argument-parser") }
+func nio(_ name: String) -> Target.Dependency { .product(name: name, package: "swift-nio") }
 
 let package = Package(
     name: "mocra",
@@ -160,7 +165,7 @@ let package = Package(
             name: "MocraFastPath",
             dependencies: [
                 "MocraMessaging", "CMocraIO", "CXXHash", "CPSL", "CZlib", "CZstd", "CDeflate", "COpenSSL",
-                "MocraJSON", .product(name: "HTTPTypes", package: "swift-http-types"),
+                "MocraJSON", httpTypes,
             ],
             swiftSettings: swiftSettings),
 
@@ -170,29 +175,23 @@ let package = Package(
         // The HTTP client for services, and its adapters, each of which links one more library.
         .target(
             name: "MocraClient",
-            dependencies: [
-                "MocraFastPath", "MocraHTTPRules", .product(name: "HTTPTypes", package: "swift-http-types"),
-            ],
+            dependencies: ["MocraFastPath", "MocraHTTPRules", httpTypes],
             swiftSettings: swiftSettings),
         .target(name: "MocraClientFoundation", dependencies: ["MocraClient"], swiftSettings: swiftSettings),
         .target(
             name: "MocraClientLifecycle",
-            dependencies: [
-                "MocraClient", .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-            ],
+            dependencies: ["MocraClient", lifecycle],
             swiftSettings: swiftSettings),
         .target(
             name: "MocraClientNIO",
-            dependencies: ["MocraClient", .product(name: "NIOCore", package: "swift-nio")],
+            dependencies: ["MocraClient", nio("NIOCore")],
             swiftSettings: swiftSettings),
 
         // Logs, metrics and traces of fetches, for services that have the three already.
         .target(
             name: "MocraFastPathObservability",
             dependencies: [
-                "MocraFastPath",
-                "MocraClient",
-                .product(name: "Logging", package: "swift-log"),
+                "MocraFastPath", "MocraClient", logging,
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
             ],
@@ -237,9 +236,8 @@ let package = Package(
         .target(
             name: "MocraExtraction",
             dependencies: [
-                "MocraSupport", "CMocraHTML", "CMocraJSON", "MocraContent", "CMocraOS",
-
-                "CPCRE2", "MocraJSON", "MocraXPath",
+                "MocraSupport", "CMocraHTML", "CMocraJSON", "MocraContent", "CMocraOS", "CPCRE2", "MocraJSON",
+                "MocraXPath",
                 .product(name: "RawStructuredFieldValues", package: "swift-http-structured-headers"),
             ],
             swiftSettings: swiftSettings),
@@ -275,9 +273,7 @@ let package = Package(
         // Sinks for Parquet files, object stores, databases and message brokers.
         .target(
             name: "MocraConnectors",
-            dependencies: [
-                "MocraConfiguration", "MocraParquet", "CMocraClients", "COpenSSL", deque,
-            ],
+            dependencies: ["MocraConfiguration", "MocraParquet", "CMocraClients", "COpenSSL", deque],
             swiftSettings: swiftSettings),
 
         // Backups, restores and shard files.
@@ -301,10 +297,8 @@ let package = Package(
         .target(
             name: "MocraCluster",
             dependencies: [
-                "MocraRaft", "MocraBrokers", "MocraEngine", "MocraFastPath", "COpenSSL",
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
+                "MocraRaft", "MocraBrokers", "MocraEngine", "MocraFastPath", "COpenSSL", logging,
+                nio("NIOCore"), nio("NIOPosix"),
             ],
             swiftSettings: swiftSettings),
 
@@ -316,14 +310,9 @@ let package = Package(
         .target(
             name: "MocraNode",
             dependencies: [
-                "MocraCluster", "MocraRaft", "MocraEngine", "MocraFastPath", "CMocraDashboard",
-                .product(name: "HTTPTypes", package: "swift-http-types"),
-                .product(name: "HummingbirdCore", package: "hummingbird"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+                "MocraCluster", "MocraRaft", "MocraEngine", "MocraFastPath", "CMocraDashboard", httpTypes,
+                .product(name: "HummingbirdCore", package: "hummingbird"), logging, nio("NIOCore"),
+                nio("NIOHTTP1"), nio("NIOPosix"), lifecycle,
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
             ],
             swiftSettings: swiftSettings),
@@ -333,12 +322,7 @@ let package = Package(
         // A synthetic web on loopback that knows its own truth. Not part of any library.
         .target(
             name: "MocraDemoSite",
-            dependencies: [
-                "CZlib",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-            ],
+            dependencies: ["CZlib", nio("NIOCore"), nio("NIOPosix"), nio("NIOHTTP1")],
             swiftSettings: swiftSettings),
 
         // `mocra crawl` and `mocra demo-site`, and what the other commands share with them.
@@ -346,15 +330,14 @@ let package = Package(
             name: "MocraCrawlCommand",
             dependencies: [
                 "MocraEngine", "MocraBrokers", "MocraDemoSite", "MocraWorkers", "CLibArchive", "CMocraOS",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+                argumentParser,
             ],
             swiftSettings: swiftSettings),
         .executableTarget(
             name: "mocra",
             dependencies: [
                 "MocraCrawlCommand", "MocraBackup", "MocraBrowser", "MocraConnectors", "MocraNode",
-                "MocraCluster", "MocraRaft", "MocraWorkers", "MocraBrokers",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+                "MocraCluster", "MocraRaft", "MocraWorkers", "MocraBrokers", argumentParser,
             ],
             swiftSettings: swiftSettings),
         // What `make run` builds in place of all of mocra.
@@ -366,9 +349,7 @@ let package = Package(
             name: "mocra-bench",
             dependencies: [
                 "MocraCluster", "MocraRaft", "MocraEngine", "MocraFastPath", "CAllocationCount", "CBrotli",
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-                .product(name: "Histogram", package: "hdrhistogram-swift"),
+                logging, argumentParser, .product(name: "Histogram", package: "hdrhistogram-swift"),
             ],
             swiftSettings: swiftSettings, linkerSettings: [.linkedLibrary("brotlienc")]),
 
@@ -409,9 +390,7 @@ let package = Package(
             name: "FetchTests",
             dependencies: [
                 "MocraFastPath", "MocraFastPathObservability", "MocraFastPathTesting", "TestSupport",
-                "CAllocationCount", "CRingRefusal", "CTLSPeer",
-                .product(name: "HTTPTypes", package: "swift-http-types"),
-                .product(name: "Logging", package: "swift-log"),
+                "CAllocationCount", "CRingRefusal", "CTLSPeer", httpTypes, logging,
                 .product(name: "InMemoryLogging", package: "swift-log"),
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "MetricsTestKit", package: "swift-metrics"),
@@ -442,10 +421,8 @@ let package = Package(
             ], path: "examples/link-service/Sources/link-service", packageAccess: false),
         .executableTarget(
             name: "FetchWorkerExample",
-            dependencies: [
-                "MocraClient", "MocraMessagingFoundation", .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-            ], path: "examples/fetch-worker/Sources/fetch-worker", packageAccess: false),
+            dependencies: ["MocraClient", "MocraMessagingFoundation", nio("NIOCore"), nio("NIOPosix")],
+            path: "examples/fetch-worker/Sources/fetch-worker", packageAccess: false),
         // The engine's lower layers. None of these compiles the engine.
         .target(
             name: "LayerTestSupport", dependencies: ["MocraStore", "TestSupport"],
@@ -486,16 +463,14 @@ let package = Package(
             name: "MocraClusterTests",
             dependencies: [
                 "MocraCluster", "MocraRaft", "MocraBackup", "MocraFastPath", "TestSupport",
-                .product(name: "NIOEmbedded", package: "swift-nio"),
+                nio("NIOEmbedded"),
             ],
             swiftSettings: swiftSettings),
         // A node with compiled modules, for the cluster tests.
         .executableTarget(
             name: "ModuleNode",
-            dependencies: [
-                "MocraEngine", "MocraFastPath", "MocraNode", .product(name: "Logging", package: "swift-log"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-            ], path: "Tests/ModuleNode", swiftSettings: swiftSettings),
+            dependencies: ["MocraEngine", "MocraFastPath", "MocraNode", logging, lifecycle],
+            path: "Tests/ModuleNode", swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraNodeTests",
             dependencies: [
@@ -505,11 +480,7 @@ let package = Package(
             swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraDemoSiteTests",
-            dependencies: [
-                "MocraDemoSite", "MocraFastPath", "TestSupport",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-            ],
+            dependencies: ["MocraDemoSite", "MocraFastPath", "TestSupport", nio("NIOCore"), nio("NIOPosix")],
             swiftSettings: swiftSettings),
         // A program for the release tests, and the part of it that needs mocra's settings.
         .target(name: "IsolationShapes", path: "Tests/IsolationCheck/Shapes", swiftSettings: swiftSettings),
@@ -530,16 +501,11 @@ let package = Package(
             path: "examples/embed-fast-path/Sources/embed-fast-path", packageAccess: false),
         .executableTarget(
             name: "EmbedNodeExample",
-            dependencies: [
-                "MocraEngine", "MocraNode", .product(name: "Logging", package: "swift-log"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-            ], path: "examples/embed-node/Sources/embed-node", packageAccess: false),
+            dependencies: ["MocraEngine", "MocraNode", logging, lifecycle],
+            path: "examples/embed-node/Sources/embed-node", packageAccess: false),
         .testTarget(
             name: "IntegrationTests",
-            dependencies: [
-                "TestSupport", "mocra", "mocra-bench",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ],
+            dependencies: ["TestSupport", "mocra", "mocra-bench", argumentParser],
             exclude: ["support"],
             swiftSettings: swiftSettings),
     ],
