@@ -6,6 +6,7 @@ import random
 
 import pytest
 from Content.sites import FAST, Reply, Site, article, crawl, links, read_items, run, warnings
+from Jobs.support import Fleet
 from Reachability.frontier import Web, page
 from Reachability.network import Resolver, isolated, site_on_port
 
@@ -64,6 +65,17 @@ def test_a_typed_seed_is_followed_to_its_new_domain_across_a_resume(lab):
     web.resume("--max-pages", "-")
     web.crawl(web.url("other.test"), web.url("old.test", "/about"), "--no-state")
     assert web.pages("new.test") == ["/", "/a"] * 2
+
+
+@pytest.mark.variants
+def test_a_seed_may_move_to_another_shard(lab):
+    new = [Site(lab, {"/": links("/a"), "/a": links()}, f"127.0.1.{number}") for number in range(1, 5)]
+    old = [
+        Site(lab, {"/": Reply(status=301, headers={"Location": site.url})}, f"127.0.2.{number}")
+        for number, site in enumerate(new, 1)
+    ]
+    done = Fleet(lab, size=2, shards=4).submit(*(site.url for site in old))
+    assert all("/a" in site.paths for site in new), done.stderr
 
 
 def test_the_new_domain_gets_no_credentials(lab):
@@ -197,7 +209,9 @@ def test_an_earlier_history_stays_about_its_feed(lab):
     site = Site(lab, {"/": Reply("<rss><item><link>/a</link></item>", "text/xml"), "/a": links()})
     crawl(lab, site, "--changes", "--state", "state", "--depth", "0")
     path = lab.directory / "state/crawl.json"
-    path.write_text(path.read_text().replace("tracksSeedEntries", "unknownKey"))
+    plan = json.loads(path.read_text())
+    del plan["tracksSeedEntries"], plan["checksum"]
+    path.write_text(json.dumps(plan))
     for _ in range(2):
         assert "sitemap_seed" in warnings(crawl(lab, site, "--changes", "--state", "state")[1])
     assert "/a" not in site.paths
