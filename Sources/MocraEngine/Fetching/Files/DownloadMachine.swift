@@ -40,6 +40,15 @@ struct DownloadMachine: Sendable {
         case exhausted
     }
 
+    /// What a request counts as if it has made no progress.
+    private enum Setback {
+        case stall
+        /// A 429 or a 503.
+        case overload
+        /// A response that has ended in order.
+        case shortRange
+    }
+
     /// The statuses with which stores refuse an expired signature.
     static let expiryStatuses: Set<Int> = [400, 401, 403, 410]
     static let overlapBytes: Int = 1 << 10
@@ -53,6 +62,8 @@ struct DownloadMachine: Sendable {
     private static let stallsMax: Int = 3
     /// The host's backoff spreads this many over a minute.
     private static let overloadsMax: Int = 6
+    /// A file of unknown size ends with its last bytes, and with their check.
+    private static let shortRangesMax: Int = 2
     private static let renewalBudget: UInt8 = 8
     /// From this doubt on, a host's refusals are taken at their word, until it serves something.
     private static let doubtMax: Int = 8
@@ -77,9 +88,10 @@ struct DownloadMachine: Sendable {
 
     /// The size at the last progress.
     private var progressAt: Int = 0
-    /// The requests since then, apart from those that got a 429 or a 503.
+    /// The requests since then, by their `Setback`.
     private var stalls: Int = 0
     private var overloads: Int = 0
+    private var shortRanges: Int = 0
     /// The largest size from which it has rewound, and how often it has without getting beyond that.
     private var rewinds: (from: Int, count: Int) = (0, 0)
     /// Whether no join has matched since the last rewind.
@@ -156,7 +168,8 @@ struct DownloadMachine: Sendable {
             hasBroken = true
             isEndInDoubt = true
         }
-        return isAtEnd && !isEndInDoubt ? .finish : retry(wasOverloaded: false)
+        if isAtEnd, !isEndInDoubt { return .finish }
+        return retry(after: isOrderly ? .shortRange : .stall)
     }
 
     /// The reader has left a sound response at a limit of its own, and now wants the rest.
@@ -164,7 +177,9 @@ struct DownloadMachine: Sendable {
 
     /// Takes the head of the response to `nextRequest`.
     mutating func responded(status: Int, headers: [HeaderField]) -> Action {
-        if status == 429 || status >= 500 { return retry(wasOverloaded: status == 429 || status == 503) }
+        if status == 429 || status >= 500 {
+            return retry(after: status == 429 || status == 503 ? .overload : .stall)
+        }
         if isSigned, Self.expiryStatuses.contains(status) { return .expire }
         let range = CacheRules.value("content-range", headers)?.lowercased()
         if status == 416, total == nil, position == size, range == nil || range == "bytes */\(size)" {
@@ -228,12 +243,15 @@ struct DownloadMachine: Sendable {
         size - earlier >= Self.progressBytesMin || size > earlier && size == total
     }
 
-    private mutating func retry(wasOverloaded: Bool) -> Action {
+    private mutating func retry(after setback: Setback) -> Action {
         if hasProgressed(since: progressAt) {
             progressAt = size
             stalls = 0
             overloads = 0
-        } else if wasOverloaded {
+            shortRanges = 0
+        } else if setback == .shortRange, shortRanges < Self.shortRangesMax {
+            shortRanges += 1
+        } else if setback == .overload {
             overloads += 1
         } else {
             stalls += 1
@@ -259,7 +277,7 @@ struct DownloadMachine: Sendable {
         hasBroken = true
         progressAt = size
         stalls = 0
-        return retry(wasOverloaded: false)
+        return retry(after: .stall)
     }
 
     // MARK: Headers
