@@ -38,7 +38,7 @@ def test_an_input_is_never_an_output(lab: Lab) -> None:
     os.link(lab.directory / "x.csv", lab.directory / "hard.csv")
     module = '[[modules]]\nname = "m"\nstart = [{ from = "x.csv" }]\n'
     module += 'nodes = [{ key = "p", fields.h = "css:h1" }]'
-    write(lab, "m.toml", module)
+    os.symlink(write(lab, "m.toml", module), lab.directory / "m.jsonl")
     write(lab, "cookies.txt", "127.0.0.1\tFALSE\t/\tFALSE\t0\ta\t1\n")
     run(lab, "crawl", site.url, *FAST, "--no-state", "-o", "a.warc.gz")
     os.symlink("a.warc.gz", lab.directory / "items.jsonl.gz")
@@ -48,7 +48,7 @@ def test_an_input_is_never_an_output(lab: Lab) -> None:
         ["--from=soft.csv", "--list", "-o", "other.jsonl", "-o", "x.csv"],
         ["--from=part-00002.csv", "-o", "part.csv", "--rotate=1MB"],
         ["--module=m.toml", "-o", "x.csv"],
-        ["--module=m.toml", "-o", "m.toml"],
+        ["--module=m.toml", "-o", "m.jsonl"],
         [site.url, "--cookie-file=cookies.txt", "-o", "cookies.txt"],
     ]
     for command in commands:
