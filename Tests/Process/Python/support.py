@@ -66,7 +66,7 @@ class Run:
     def __init__(self, process, code):
         self.output, self.log = process.communicate(timeout=600)
         assert process.returncode == code, f"exit code {process.returncode}:\n{self.log}"
-        self.warnings = sorted(set(re.findall(r"(?m)^warning +(\w+)", self.log)))
+        self.warnings = sorted(set(re.findall(r"(?m)^(?:warning|note) +(\w+) .*\([\d,]+\): ", self.log)))
 
     @property
     def items(self):

@@ -73,7 +73,7 @@ class Run:
 
     @property
     def warnings(self):
-        return sorted(set(re.findall(r"(?m)^warning +(\w+)", self.log)))
+        return sorted(set(re.findall(r"(?m)^(?:warning|note) +(\w+) .*\([\d,]+\): ", self.log)))
 
     def values(self, name):
         return sorted(item[name] for item in self.items)

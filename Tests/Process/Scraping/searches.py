@@ -198,7 +198,7 @@ class OwnWork(Case):
         site = self.site(SessionSearch(), robots="User-agent: *\nDisallow: /results")
         run = self.scrape(site, searching(POST), head=SESSION)
         self.assertEqual([request.path for request in site.seen], ["/"] + ["/search"] * 4)
-        self.assertEqual(run.warnings, ["redirect_refused"], run.log)
+        self.assertEqual(run.warnings, ["no_items", "redirect_refused"], run.log)
 
     def written(self):
         return [json.loads(line) for line in (self.folder / "items.jsonl").read_text().splitlines()]
