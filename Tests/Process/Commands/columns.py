@@ -8,7 +8,7 @@ from Commands.support import FAST, Lab, Reply, Site, lines, run, write
 
 
 def test_a_notice_names_the_url_columns_and_an_option_chooses_one(lab: Lab) -> None:
-    site = Site(lab, {"/page": Reply("page"), "/photo": Reply("photo")})
+    site = Site(lab, {"/page": Reply("<title>page</title>"), "/photo": Reply("<title>photo</title>")})
     page, photo = site.url + "/page", site.url + "/photo"
     table = f"id,url,image_url\n1,{page},{photo}\n2,{page},\n"
     objects = json_lines([{"url": page, "image_url": photo}, {"url": page}])
@@ -21,9 +21,10 @@ def test_a_notice_names_the_url_columns_and_an_option_chooses_one(lab: Lab) -> N
     assert rows(lab, "-", "--url-column=3", input=table)[0]["input_columns"] == {"id": "1", "url": page}
     write(lab, "job.json", json.dumps({"version": 1, "from": ["a.csv"], "url_column": "image_url"}))
     module = '[[modules]]\nname = "m"\nstart = [{ from = "a.csv", url_column = "image_url" }]\n'
-    write(lab, "m.toml", module + '[[modules.nodes]]\nkey = "page"\nfields = { url = "response:$.url" }\n')
+    write(lab, "m.toml", module + '[[modules.nodes]]\nkey = "page"\nfields = { title = "css:title::text" }\n')
     for flag in "--job=job.json", "--module=m.toml":
-        assert [item["url"] for item in lines(run(lab, "crawl", flag, *FAST, "--no-state").stdout)] == [photo]
+        items = lines(run(lab, "crawl", flag, *FAST, "--no-state").stdout)
+        assert [item["title"] for item in items] == ["photo"]
 
 
 def test_a_line_that_is_not_utf_8_is_reported_and_not_guessed(lab: Lab) -> None:
