@@ -346,7 +346,9 @@ package struct WARCReader: ~Copyable {
         } catch {
             // A writer that crashed inside a header may have appended the next record to it.
             let limit = end ?? content.count
-            position = (position + 1..<limit).last { isVersionLine(at: $0) } ?? limit
+            // One of that record's URLs may end like a version line too.
+            let starts: [Int] = (position + 1..<limit).filter { isVersionLine(at: $0) }.suffix(3)
+            position = starts.first { WARCHead(content[$0..<limit]).problem == nil } ?? starts.last ?? limit
             throw error
         }
     }

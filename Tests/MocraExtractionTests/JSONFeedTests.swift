@@ -16,8 +16,10 @@ struct JSONFeedTests {
         let isFeed = JSONFeed.isFeed(bytes.span, declaredAs: type.flatMap(ContentType.parse))
         var parser = SitemapParser(isJSONFeed: isFeed)
         var urls: [String] = []
-        try parser.feed(bytes.span) { urls += [$0.location] + $0.files.map(\.location) }
-        return (urls.filter { !$0.isEmpty }, try parser.finish { _ in })
+        let take = { (entry: SitemapEntry) in urls += [entry.location] + entry.files.map(\.location) }
+        try parser.feed(bytes.span, take)
+        let report = try parser.finish(take)
+        return (urls.filter { !$0.isEmpty }, report)
     }
 
     @Test(arguments: ["{\(version),\(items)}", " {\(items),\n\(version)}"])
