@@ -37,6 +37,8 @@ typedef struct select_box_state {
     bool ignores_microdata;
     // In the readers' comments or reviews.
     bool is_in_comments;
+    // In the section of such comments that follows an article, which is never content.
+    bool is_under_article;
     // Whether it is the post of a forum or a comment.
     bool is_post;
     // The nearest such box that does not enclose the content, or 0.
@@ -181,6 +183,14 @@ void mocra_select_complete_product(select_choice *choice);
 
 // Marks the posts and their messages in the states.
 void mocra_select_find_posts(select_choice *choice);
+
+// The first sets `is_under_article`, makes those boxes part of the frame, and calls the second, which leaves
+// their blocks out.
+void mocra_select_find_comments(select_choice *choice);
+void mocra_select_drop_comments(select_choice *choice);
+
+// Adds the answers to a ticket or a thread, even if the model has chosen none of them.
+void mocra_select_keep_discussion(select_choice *choice);
 
 // Adds the remaining messages of a discussion.
 void mocra_select_keep_messages(select_choice *choice);

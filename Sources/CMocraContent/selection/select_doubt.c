@@ -7,6 +7,9 @@
 // A loss is reported if it has about two sentences, or at least a few lines and a tenth of the kept size.
 enum { LARGE_LOSS_MIN = 300, SMALL_LOSS_MIN = 60, CONTENT_RATIO_MAX = 10 };
 
+// More dated text than this is a list of entries, and no byline.
+enum { BYLINE_SIZE_MAX = 200 };
+
 // The more that speaks against a block, the higher the model must rate it for it to count.
 static const float MARGIN_PROBABILITY_MIN = 0.1f, BOILERPLATE_PROBABILITY_MIN = 0.3f;
 
@@ -36,7 +39,7 @@ static bool is_declared_apart(const select_choice *choice, const select_block *b
 
 static bool is_comment(const select_choice *choice, uint32_t box) {
     const select_box_state *state = &choice->states[box];
-    return state->is_in_comments ||
+    return state->is_in_comments || state->is_under_article ||
            (state->names & MOCRA_HINT(COMMENT) && choice->layout->boxes[box].item != 0);
 }
 
@@ -85,6 +88,23 @@ static bool may_be_entry(const select_choice *choice, uint32_t index) {
            !is_declared_apart(choice, block);
 }
 
+// A part of the line that says who wrote or changed the page, and when. The line may have several blocks.
+static bool is_in_byline(const select_choice *choice, uint32_t index) {
+    const select_block *block = &choice->outline->blocks[index];
+    const select_box *box = &choice->outline->boxes[block->box];
+    const select_text *text = &block->text;
+    if (text->size > BYLINE_SIZE_MAX || (select_is_sentence(block) && text->last == '.' && text->digits < 4))
+        return false;
+    bool is_dated = text->digits >= 8 || (text->digits > 0 && text->topics[TOPIC_DATE] > 0);
+    if ((is_dated && text->topics[TOPIC_CREDIT] > 0) || choice->states[block->box].names & MOCRA_HINT(BYLINE))
+        return true;
+    for (; box->totals.size <= BYLINE_SIZE_MAX && box->node != 0; box = &choice->outline->boxes[box->outer])
+        if (box->totals.dates > 0 &&
+            (box->hints | box->inner_hints) & (MOCRA_HINT(BYLINE) | MOCRA_HINT(AUTHOR)))
+            return true;
+    return false;
+}
+
 int mocra_select_reported_size(uint64_t size, uint64_t kept, bool has_data) {
     bool is_much = size >= LARGE_LOSS_MIN || (size >= SMALL_LOSS_MIN && kept <= CONTENT_RATIO_MAX * size);
     if (!is_much && !has_data) return 0;
@@ -103,6 +123,7 @@ int mocra_select_count_left_out(const select_choice *choice) {
     }
     uint64_t left_out = 0;
     uint64_t entries_size = 0;
+    uint64_t byline_size = 0;
     bool has_data = false;
     for (uint32_t index = 0; index < outline->block_count; index++) {
         if (tallies[places[index].first_copy].is_known) continue;
@@ -114,7 +135,9 @@ int mocra_select_count_left_out(const select_choice *choice) {
         tallies[places[index].first_copy].is_known = true;
         has_data |= is_data;
         left_out += outline->blocks[index].text.size;
+        if (!is_data && is_in_byline(choice, index)) byline_size += outline->blocks[index].text.size;
     }
+    if (byline_size <= BYLINE_SIZE_MAX) left_out -= byline_size;
     free(tallies);
     uint32_t kept_size = choice->chosen_before[outline->block_count];
     if (entries_size >= LARGE_LOSS_MIN && kept_size <= ENTRIES_RATIO_MAX * entries_size)
