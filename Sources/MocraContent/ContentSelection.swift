@@ -18,6 +18,7 @@ extension PageTree {
         var mask = [UInt8](repeating: 0, count: count)
         let result = unsafe mocra_content_select(base, isPrecise, &mask)
         precondition(result >= 0, "no memory for the content of a page")
+        dropSkipLinks(from: &mask)
         return ContentSelection(mask: mask, lettersLeftOut: Int(result))
     }
 }

@@ -112,7 +112,7 @@ extension MarkdownWriter {
     }
 
     private mutating func add(text node: Node, _ facts: Facts) {
-        var text = tree.text(node)
+        var text = page.text(node)
         if facts.hints.has(.apart) { line.gap = true }
         if facts.isStruckText { line.push(.strike) }
         while let length = facts.lineLength(in: text) {

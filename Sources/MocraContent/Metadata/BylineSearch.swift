@@ -200,7 +200,9 @@ struct BylineSearch: ~Escapable {
                 if names.readsAsName { _ = offer(author: names, strength: 100) }
             }
         }
-        guard text.hasYear, !tree.isMidSentence(node), date.admits(100 - penalty) else { return }
+        guard text.hasYear, !tree.isMidSentence(node), !tree.showsServerTime(node, label: label),
+            date.admits(100 - penalty)
+        else { return }
         let decoded = ShortText(node, in: tree)
         _ = offer(date: decoded.span, context: label, strength: text.count > 60 ? 70 : 100)
     }
@@ -300,6 +302,36 @@ extension PageTree {
         return content ?? 0
     }
 
+    /// Applications print the time of the request in the page's footer, or call it the current time. A footer
+    /// that gives the time of the page's last change says so.
+    fileprivate func showsServerTime(_ node: Node, label: Bytes) -> Bool {
+        let text = source(node)
+        func mentions<let n: Int>(_ words: [n of StaticString]) -> Bool {
+            text.contains(anyOf: words) || label.contains(anyOf: words)
+        }
+        guard text.hasTimeOfDay, !mentions(["publish", "posted", "updat", "modif", "edited", "chang"]) else {
+            return false
+        }
+        if mentions(["generated", "rendered", "currently", "current time", "time now", "server time"]) {
+            return true
+        }
+        let depthMax = 32
+        var isInFooter = false
+        var node = node
+        for _ in 0..<depthMax where node != 0 {
+            node = self[node].parent
+            if self[node].tag == .article || self[node].tag == .main { return false }
+            if isFooter(node) { isInFooter = true }
+        }
+        return isInFooter
+    }
+
+    private func isFooter(_ node: Node) -> Bool {
+        self[node].tag == .footer || attribute("role", of: node).equals("contentinfo")
+            || attribute("id", of: node).contains("footer")
+            || attribute("class", of: node).equals(anyOf: ["footer", "site-footer", "page-footer"])
+    }
+
     /// Whether a text goes on from a sentence, as "by" does in "a novel by".
     fileprivate func isMidSentence(_ text: Node) -> Bool {
         let wordsBeforeBytesMin = 25
@@ -319,6 +351,10 @@ extension PageTree {
 }
 
 extension Span<UInt8> {
+    fileprivate var hasTimeOfDay: Bool {
+        indices.contains { self[$0] == ":" && self[orZero: $0 - 1].isDigit && self[orZero: $0 + 1].isDigit }
+    }
+
     fileprivate var hasYear: Bool {
         indices.dropFirst().contains {
             (self[$0] == "0" && self[$0 - 1] == "2") || (self[$0] == "9" && self[$0 - 1] == "1")

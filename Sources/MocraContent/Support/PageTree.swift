@@ -84,6 +84,14 @@ package typealias Node = UInt32
         return unsafe Bytes(unsafe: UnsafeBufferPointer(decoded.assumingMemoryBound(to: UInt8.self)))
     }
 
+    /// Bytes that last as long as the tree.
+    @_lifetime(copy self)
+    func bytes(count: Int, at byte: (Int) -> UInt8) -> Bytes {
+        let table = table(repeating: 0 as UInt8, count: count)
+        for index in 0..<count { table[index] = byte(index) }
+        return unsafe Bytes(unsafe: table.withAddress { unsafe UnsafeBufferPointer(start: $0, count: count) })
+    }
+
     @_lifetime(copy self)
     func table<Element>(repeating element: Element, count: Int) -> Table<Element> {
         let arena = unsafe arena

@@ -57,6 +57,7 @@ extension Tag {
     static var figcaption: Tag { Tag(MOCRA_HTML_FIGCAPTION) }
     static var figure: Tag { Tag(MOCRA_HTML_FIGURE) }
     static var font: Tag { Tag(MOCRA_HTML_FONT) }
+    static var footer: Tag { Tag(MOCRA_HTML_FOOTER) }
     static var form: Tag { Tag(MOCRA_HTML_FORM) }
     static var h1: Tag { Tag(MOCRA_HTML_H1) }
     static var h2: Tag { Tag(MOCRA_HTML_H2) }

@@ -65,7 +65,7 @@ struct CodeReader: Visitor, ~Copyable, ~Escapable {
     private func shownText(_ node: Node) -> Bytes {
         let links = page.tree[node]
         if page.tree[links.parent].tag.isTablePart { return Bytes() }
-        let text = page.tree.text(node)
+        let text = page.text(node)
         guard isCollapsing, links.parent == block else { return text }
         if isLine(links.previous) || isLine(links.next), text.isAllSpace { return Bytes() }
         let startsLine = links.previous == 0 || page[links.previous].role == .lineBreak

@@ -173,7 +173,7 @@ struct HTMLWriter: Visitor, ~Copyable, ~Escapable {
 
     private mutating func write(text node: Node) {
         let facts = page[node]
-        var text = tree.text(node)
+        var text = page.text(node)
         if facts.hints.has(.apart) { gap = true }
         if facts.isStruckText { startInline("<s>") }
         while let length = facts.lineLength(in: text) {

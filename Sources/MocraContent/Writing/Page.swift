@@ -95,6 +95,8 @@ struct Hints: Flags {
     static var value: Hints { Hints(bit: 27) }
     /// A table, or a row or cell of one, whose content needs HTML tags in Markdown.
     static var tagged: Hints { Hints(bit: 28) }
+    /// Cloudflare has put a placeholder in place of its text, which it took for an e-mail address.
+    static var obfuscated: Hints { Hints(bit: 29) }
 }
 
 struct Facts: BitwiseCopyable {
@@ -140,6 +142,12 @@ struct Page: ~Escapable {
     subscript(node: Node) -> Facts {
         @inline(__always) get { facts.has(Int(node) &- lowest) ? facts[Int(node) &- lowest] : Facts() }
         @inline(__always) nonmutating _modify { yield &facts[Int(node) &- lowest] }
+    }
+
+    /// A text as a reader sees it.
+    @inline(__always) @_lifetime(copy self)
+    func text(_ node: Node) -> Bytes {
+        self[node].hints.has(.obfuscated) ? tree.text(obfuscatedBy: tree[node].parent) : tree.text(node)
     }
 
     func isHeaderCell(_ node: Node) -> Bool { tree[node].tag == .th || self[node].hints.has(.headerCell) }

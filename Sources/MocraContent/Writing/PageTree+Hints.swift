@@ -13,6 +13,7 @@ extension PageTree {
             case "style": hints |= Hints(style: value)
             case "role": hints |= Hints(role: value)
             case "hidden": if !value.equals("until-found") { hints |= .hidden }
+            case "data-cfemail": hints |= .obfuscated
             case "aria-label", "aria-checked": hints |= .labelled
             case "aria-hidden": if value.equals("true") { hints |= .unselectable }
             case "data-math", "data-latex", "data-tex":

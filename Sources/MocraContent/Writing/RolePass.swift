@@ -113,6 +113,13 @@ extension RolePass {
         // A root is written even if it is hidden, because the caller asked for it.
         if node != page.root, isLeftOut(node, facts.hints) { return Facts() }
         if depths.cell > 0 { facts.hints |= .value }
+        // In code, it is a name such as "widget@2.4.1" or part of a command. Other addresses stay hidden.
+        if facts.hints.has(.obfuscated) {
+            if depths.pre + depths.code > 0, tree.isObfuscated(node) {
+                return Facts(role: .inline, hints: .obfuscated)
+            }
+            facts.hints -= .obfuscated
+        }
         facts.role = adjustedRole(of: node, facts)
         return facts
     }
@@ -191,7 +198,8 @@ extension RolePass {
         guard node != page.root else { return }
         let links = tree[node]
         facts.hints |=
-            page[links.parent].hints & (facts.hints.has(.flowing) ? .struck : .struck | .keepsLines)
+            page[links.parent].hints
+            & (facts.hints.has(.flowing) ? .struck : .struck | .keepsLines | .obfuscated)
         // White space that only lays out the source between blocks is no line.
         if facts.hints.has(.keepsLines), links.isText, facts.contents.isEmpty,
             page[links.previous != 0 ? links.previous : links.parent].role.isBlock

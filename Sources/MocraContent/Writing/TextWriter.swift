@@ -120,7 +120,7 @@ struct TextWriter: Visitor, ~Copyable, ~Escapable {
     private mutating func write(text node: Node) {
         let facts = page[node]
         let start = out.count
-        var text = page.tree.text(node)
+        var text = page.text(node)
         // What follows an exponent must not extend it.
         if facts.hints.has(.apart | .apartInText) || (start == indexEnd && text.first.isAlphanumeric) {
             gap = true
