@@ -330,7 +330,8 @@ static void skip_newline(builder *builder, mocra_html_token *token) {
     builder->skips_newline = false;
 }
 
-static void treat(builder *builder, mocra_html_token *token, mocra_html_element element) {
+__attribute__((always_inline)) static inline void treat(builder *builder, mocra_html_token *token,
+                                                        mocra_html_element element) {
     skip_newline(builder, token);
     if (token->kind == MOCRA_HTML_TEXT && token->content.start == token->content.end) return;
     if (follows_html(builder, token, element)) {

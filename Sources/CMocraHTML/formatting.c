@@ -153,6 +153,14 @@ bool builder_end_formatting(builder *builder, const mocra_html_token *token, moc
     (void)token;
     if (builder_is_current(builder, element)) {
         uint32_t node = builder_current(builder)->node;
+        // Properly nested, it is also the last in the list, and the steps below only remove it from both.
+        uint32_t count = builder->formatting_count;
+        if (count > 0 && !builder->formatting[count - 1].is_marker &&
+            builder->formatting[count - 1].node == node && node != 0) {
+            builder->formatting_count--;
+            builder_pop(builder);
+            return true;
+        }
         bool is_listed = false;
         for (uint32_t i = 0; i < builder->formatting_count; i++)
             is_listed |= !builder->formatting[i].is_marker && builder->formatting[i].node == node;

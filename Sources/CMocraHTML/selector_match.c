@@ -189,6 +189,7 @@ static bool passes_attribute(mocra_html_search *search, const mocra_html_selecto
     mocra_html_range range = search->tree->nodes[node].attributes;
     size_t length;
     const char *name = selector->texts + test->name.start;
+    if (range.end - range.start <= 1) return false;
     // Charge for the attributes' length, since many reopened elements can share one long tag.
     if (!spend(search, (range.end - range.start) / 4)) return false;
     if (test->kind == TEST_CLASS || test->kind == TEST_ID) {
@@ -501,6 +502,22 @@ static inline uint32_t next_node(const mocra_html_tree *tree, uint32_t node, uin
     return node + 1 < end ? node + 1 : 0;
 }
 
+// The first node from `node` on that a chain may select, or a template, whose content the caller skips. 0 if
+// there is none before `end`. The tree must be ordered.
+static inline uint32_t next_candidate(const mocra_html_tree *tree, const chain *chain, uint32_t node,
+                                      uint32_t end) {
+    const mocra_html_node *nodes = tree->nodes;
+    const mocra_html_node *item = nodes + node, *last = nodes + end;
+    uint8_t element = (uint8_t)chain->element;
+    if (chain->selects != MOCRA_HTML_SELECTS_TEXT) {
+        while (item < last && item->element != element && item->element != MOCRA_HTML_TEMPLATE) item++;
+    } else {
+        while (item < last && nodes[item->parent].element != element && item->element != MOCRA_HTML_TEMPLATE)
+            item++;
+    }
+    return item < last ? (uint32_t)(item - nodes) : 0;
+}
+
 bool mocra_html_search_next(mocra_html_search *search, const mocra_html_selector *selector, uint32_t root,
                             mocra_html_match *match) {
     const mocra_html_tree *tree = search->tree;
@@ -513,6 +530,9 @@ bool mocra_html_search_next(mocra_html_search *search, const mocra_html_selector
         if (!spend(search, tree->is_ordered ? (end - root) / 2 : 1)) return false;
     }
     search->scope = root;
+    const chain *first = &selector->chains[selector->chains_start];
+    bool names_one_element = tree->is_ordered && selector->chains_start + 1 == selector->chains_count &&
+                             first->element != MOCRA_HTML_OTHER;
     do {
         for (; at < selector->chains_count; at++)
             if (may_select(tree, &selector->chains[at], node) &&
@@ -521,6 +541,7 @@ bool mocra_html_search_next(mocra_html_search *search, const mocra_html_selector
                 return true;
         at = selector->chains_start;
         node = next_node(tree, node, root, end);
+        if (names_one_element && node != 0) node = next_candidate(tree, first, node, end);
     } while (node != 0);
     return false;
 }

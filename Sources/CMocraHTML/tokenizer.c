@@ -79,8 +79,8 @@ bool mocra_html_attribute_next(const uint8_t *data, uint32_t *at, uint32_t end, 
 // Tags
 
 // Reads the tag whose name begins at `name`. Returns false, dropping the tag, if the input ends inside it.
-static bool take_tag(mocra_html_tokenizer *tokenizer, uint32_t name, mocra_html_kind kind,
-                     mocra_html_token *out) {
+__attribute__((always_inline)) static inline bool take_tag(mocra_html_tokenizer *tokenizer, uint32_t name,
+                                                           mocra_html_kind kind, mocra_html_token *out) {
     const uint8_t *data = tokenizer->data;
     uint32_t at = find_end(data, name, tokenizer->length, ENDS_TAG_NAME);
     out->content = (mocra_html_range){name, at};

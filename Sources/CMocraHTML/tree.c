@@ -7,22 +7,20 @@
 #include "builder.h"
 #include "bytes.h"
 
+__attribute__((noinline)) static void grow(mocra_html_tree *tree) {
+    uint32_t capacity = tree->capacity * 2 < tree->count_max ? tree->capacity * 2 : tree->count_max;
+    mocra_html_node *nodes = tree->count < capacity ? realloc(tree->nodes, capacity * sizeof(*nodes)) : NULL;
+    tree->is_cut = nodes == NULL;
+    if (tree->is_cut) return;
+    tree->nodes = nodes;
+    tree->capacity = capacity;
+}
+
 // A new node, or 0 when there is no room for one.
-static uint32_t add(mocra_html_tree *tree) {
+static inline uint32_t add(mocra_html_tree *tree) {
+    if (tree->count == tree->capacity && !tree->is_cut) grow(tree);
     // Add nothing after a failure, so that the tree is truncated and has no gaps.
-    if (tree->is_cut) return 0;
-    if (tree->count == tree->capacity) {
-        uint32_t capacity = tree->capacity * 2 < tree->count_max ? tree->capacity * 2 : tree->count_max;
-        mocra_html_node *nodes =
-            tree->count < capacity ? realloc(tree->nodes, capacity * sizeof(*nodes)) : NULL;
-        if (nodes == NULL) {
-            tree->is_cut = true;
-            return 0;
-        }
-        tree->nodes = nodes;
-        tree->capacity = capacity;
-    }
-    return tree->count++;
+    return tree->is_cut ? 0 : tree->count++;
 }
 
 // Whether appending the new node to `parent` preserves document order. Amortized O(1), since the walks pass
@@ -53,6 +51,26 @@ __attribute__((always_inline)) static inline void link_node(mocra_html_tree *tre
         nodes[parent].last_child = number;
 }
 
+// Stores and links a new node. Returns its previous sibling.
+__attribute__((always_inline)) static inline uint32_t place_node(mocra_html_tree *tree, uint32_t number,
+                                                                 mocra_html_node node, uint32_t parent,
+                                                                 uint32_t sibling) {
+    mocra_html_node *nodes = tree->nodes;
+    if (sibling != 0) {
+        tree->is_ordered = false;
+        nodes[number] = node;
+        link_node(tree, number, parent, sibling);
+        return nodes[number].previous;
+    }
+    if (tree->is_ordered && !is_last(tree, parent)) tree->is_ordered = false;
+    node.parent = parent;
+    node.previous = nodes[parent].last_child;
+    nodes[number] = node;
+    *(node.previous != 0 ? &nodes[node.previous].next : &nodes[parent].first_child) = number;
+    nodes[parent].last_child = number;
+    return node.previous;
+}
+
 static void unlink_node(mocra_html_tree *tree, uint32_t number) {
     mocra_html_node *nodes = tree->nodes;
     mocra_html_node *node = &nodes[number];
@@ -74,14 +92,13 @@ uint32_t html_tree_add_element(mocra_html_tree *tree, uint32_t parent, uint32_t 
     uint32_t bytes = start->attributes.end - start->attributes.start;
     bool has_room = bytes <= tree->attributes_left;
     if (has_room) tree->attributes_left -= bytes;
-    if (tree->is_ordered) tree->is_ordered = sibling == 0 && is_last(tree, parent);
-    tree->nodes[number] = (mocra_html_node){
+    mocra_html_node node = {
         .content = start->name,
         .attributes = has_room ? start->attributes : (mocra_html_range){0},
         .element = (uint8_t)start->element,
         .space = (uint8_t)start->space,
     };
-    link_node(tree, number, parent, sibling);
+    place_node(tree, number, node, parent, sibling);
     return number;
 }
 
@@ -89,10 +106,8 @@ void html_tree_add_text(mocra_html_tree *tree, uint32_t parent, uint32_t sibling
                         mocra_html_form form, bool follows_comment) {
     uint32_t number = add(tree);
     if (number == 0) return;
-    if (tree->is_ordered) tree->is_ordered = sibling == 0 && is_last(tree, parent);
-    tree->nodes[number] = (mocra_html_node){.content = content, .form = (uint8_t)form, .is_text = true};
-    link_node(tree, number, parent, sibling);
-    uint32_t previous = tree->nodes[number].previous;
+    mocra_html_node node = {.content = content, .form = (uint8_t)form, .is_text = true};
+    uint32_t previous = place_node(tree, number, node, parent, sibling);
     tree->nodes[number].continues = !follows_comment && previous != 0 && tree->nodes[previous].is_text;
 }
 
