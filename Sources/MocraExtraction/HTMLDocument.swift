@@ -197,24 +197,50 @@ internal import Synchronization
         return HTMLSelection(selector: selector.description, nodes: nodes, faults: faults)
     }
 
+    /// The first of the selector's matches under `root`. The search stops there.
+    func first(_ selector: HTMLSelector, within root: UInt32) -> HTMLNode? {
+        guard !selector.selectsCells else { return css(selector, within: root).nodes.first }
+        var first: HTMLNode?
+        let isComplete = search(selector, within: root) { number, value in
+            first = HTMLNode(document: self, number: number, value: value)
+            return false
+        }
+        if !isComplete { faults.note(.tooCostly(selector: selector.description)) }
+        return isComplete ? first : nil
+    }
+
     /// The selector's matches under `root`; nil if the search or the parser hit a limit.
     private func search(_ selector: HTMLSelector, within root: UInt32) -> [(
         number: UInt32, value: Range<UInt32>?
     )]? {
+        var matches: [(number: UInt32, value: Range<UInt32>?)] = []
+        let isComplete = search(selector, within: root) { number, value in
+            matches.append((number, value))
+            return true
+        }
+        return isComplete ? matches : nil
+    }
+
+    /// Calls `body` with each match until it returns false. False if the search or the parser hit a limit.
+    @inline(__always)
+    private func search(
+        _ selector: HTMLSelector, within root: UInt32, _ body: (UInt32, Range<UInt32>?) -> Bool
+    ) -> Bool {
         state.withLock { state in
-            var matches: [(number: UInt32, value: Range<UInt32>?)] = []
             unsafe mocra_html_search_begin(&state.search)
             var match = mocra_html_match()
             while unsafe mocra_html_search_next(&state.search, selector.compiled.pointer, root, &match) {
                 let isAttribute = match.selects == MOCRA_HTML_SELECTS_ATTRIBUTE
-                matches.append((match.node, isAttribute ? match.value.start..<match.value.end : nil))
+                guard body(match.node, isAttribute ? match.value.start..<match.value.end : nil) else { break }
             }
-            let isCut = unsafe state.search.is_failed || tree.pointee.is_cut
-            return isCut ? nil : matches
+            return unsafe !state.search.is_failed && !tree.pointee.is_cut
         }
     }
 
-    func search(_ program: XPathProgram, from number: UInt32) throws(XPathError) -> [XPathDocument.Match] {
+    @inline(__always)
+    func withXPath<Result: Sendable>(_ body: (XPathDocument) throws(XPathError) -> Result) throws(XPathError)
+        -> Result
+    {
         try xpathDocument.withLock { known throws(XPathError) in
             let document = known ?? XPathDocument(unsafe Markup(tree, bytesCount: text.count, isXML: isXML))
             known = document
@@ -223,7 +249,7 @@ internal import Synchronization
                     faults.warn(CrawlWarning("unknown_namespace_prefix", subject: prefix, example: url.href))
                 }
             }
-            return try document.evaluate(program, from: number)
+            return try body(document)
         }
     }
 

@@ -62,9 +62,18 @@ extension HTMLNode {
         document.xpath(expression, from: self)
     }
 
-    /// With `wantsFirst`, the selection may lack all but its first node.
-    package func xpath(_ expression: XPathExpression, wantsFirst: Bool) -> HTMLSelection {
-        document.xpath(expression, from: self, wantsFirst: wantsFirst)
+    /// The first result of an expression. The search stops as early as it can.
+    package func first(_ expression: XPathExpression) -> HTMLNode? {
+        guard value == nil, computed == nil else { return nil }
+        do {
+            let match = try document.withXPath { xpath throws(XPathError) in
+                try xpath.first(expression.programForFirst, from: number)
+            }
+            return match.map { HTMLNode($0, in: document) }
+        } catch {
+            document.faults.note(ExtractionError(error, in: expression.description))
+            return nil
+        }
     }
 
     fileprivate var isDeclaredJSON: Bool { self["type"]?.contains("json") ?? false }
@@ -121,17 +130,16 @@ extension HTMLDocument {
         }
     }
 
-    fileprivate func xpath(_ expression: XPathExpression, from node: HTMLNode, wantsFirst: Bool = false)
-        -> HTMLSelection
-    {
+    fileprivate func xpath(_ expression: XPathExpression, from node: HTMLNode) -> HTMLSelection {
         let text = expression.description
         // An attribute or a computed value has no descendants.
         guard node.value == nil, node.computed == nil else {
             return HTMLSelection(selector: text, nodes: [], faults: faults)
         }
         do {
-            let matches = try search(
-                wantsFirst ? expression.programForFirst : expression.program, from: node.number)
+            let matches = try withXPath { xpath throws(XPathError) in
+                try xpath.evaluate(expression.program, from: node.number)
+            }
             return HTMLSelection(
                 selector: text, nodes: matches.map { HTMLNode($0, in: self) }, faults: faults)
         } catch {

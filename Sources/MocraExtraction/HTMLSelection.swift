@@ -219,6 +219,11 @@ public struct HTMLNode: Sendable, Hashable {
         return document.css(selector, within: number)
     }
 
+    /// The first match of a selector. The search stops there.
+    package func first(_ selector: HTMLSelector) -> HTMLNode? {
+        computed == nil ? document.first(selector, within: number) : nil
+    }
+
     public static func == (left: HTMLNode, right: HTMLNode) -> Bool {
         left.place == right.place && left.computed == right.computed && left.document === right.document
     }

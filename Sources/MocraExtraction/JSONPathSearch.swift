@@ -31,8 +31,19 @@ struct JSONPathSearch {
 
     /// The node numbers of the values that the query selects, in its order, including duplicates.
     mutating func nodes(_ query: JSONPathQuery, from current: UInt32) -> [UInt32] {
-        var found = [query.isRelative ? current : root]
-        for segment in query.segments where !found.isEmpty {
+        var start = query.isRelative ? current : root
+        var segments = query.segments[...]
+        // Names lead to one value, which needs no lists.
+        while let segment = segments.first, !segment.isDescendant, segment.selectors.count == 1,
+            case .name(let name) = segment.selectors[0]
+        {
+            guard let member = member(name, of: start) else { return [] }
+            spend(Self.foundSteps)
+            start = member
+            segments.removeFirst()
+        }
+        var found = [start]
+        for segment in segments where !found.isEmpty {
             var next: [UInt32] = []
             for node in found where !isFailed {
                 guard segment.isDescendant else {

@@ -47,13 +47,30 @@ extension Response {
     package func select(_ expression: PageExpression, in part: PagePart = .page, wantsFirst: Bool = false)
         -> [PagePart]
     {
-        let steps = expression.steps
+        guard case .chain(let steps) = expression else {
+            return apply(expression, to: part, isChained: false, wantsFirst: wantsFirst)
+        }
         var parts = [part]
         for (index, step) in steps.enumerated() {
             let wantsFirst = wantsFirst && index == steps.count - 1
             parts = apply(step, to: parts, isChained: index > 0, wantsFirst: wantsFirst)
         }
         return parts
+    }
+
+    /// The first match of a selector in a part of the page.
+    package func first(_ expression: PageExpression, in part: PagePart = .page) -> PagePart? {
+        first(expression, in: part, isChained: false)
+    }
+
+    private func first(_ step: PageExpression, in part: PagePart, isChained: Bool) -> PagePart? {
+        switch step {
+        case .css(let selector): markup(of: part, isChained: isChained)?.first(selector).map(PagePart.element)
+        case .xpath(let expression):
+            markup(of: part, isChained: isChained)?.first(expression).map(PagePart.element)
+        case .json(let path): json(path, in: part).nodes.first.map(PagePart.value)
+        default: apply(step, to: part, isChained: isChained, wantsFirst: true).first
+        }
     }
 
     private static let sourceEscapes: KeyValuePairs = [
@@ -101,15 +118,13 @@ extension Response {
         -> [PagePart]
     {
         switch (step, part) {
+        case (.css, _) where wantsFirst, (.xpath, _) where wantsFirst, (.json, _) where wantsFirst:
+            return first(step, in: part, isChained: isChained).map { [$0] } ?? []
         case (.css(let selector), _):
-            let nodes = markup(of: part, isChained: isChained)?.css(selector).nodes ?? []
-            return nodes.prefix(wantsFirst ? 1 : .max).map(PagePart.element)
+            return markup(of: part, isChained: isChained)?.css(selector).nodes.map(PagePart.element) ?? []
         case (.xpath(let expression), _):
-            let nodes =
-                markup(of: part, isChained: isChained)?.xpath(expression, wantsFirst: wantsFirst).nodes ?? []
-            return nodes.prefix(wantsFirst ? 1 : .max).map(PagePart.element)
-        case (.json(let path), _):
-            return json(path, in: part).nodes.prefix(wantsFirst ? 1 : .max).map(PagePart.value)
+            return markup(of: part, isChained: isChained)?.xpath(expression).nodes.map(PagePart.element) ?? []
+        case (.json(let path), _): return json(path, in: part).nodes.map(PagePart.value)
         case (.regex(let pattern), _):
             let matches =
                 if case .page = part { regex(pattern) } else {

@@ -1,5 +1,5 @@
 // Axes and node tests: XPath 1.0, sections 2.2 and 2.3.
-import CMocraHTML
+internal import CMocraHTML
 
 extension Evaluator {
     /// The end of an axis.

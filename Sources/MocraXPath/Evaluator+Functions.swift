@@ -1,5 +1,5 @@
 // The core function library: XPath 1.0, section 4.
-import CMocraHTML
+internal import CMocraHTML
 
 extension Evaluator {
     func booleanCall(_ function: Function, _ term: Int, _ focus: Focus) throws(XPathError) -> Bool {
@@ -74,7 +74,7 @@ extension Evaluator {
         case .translate:
             let old = try pushString(operand(1, of: term), focus)
             let new = try pushString(operand(2, of: term), focus)
-            try index.spend(8 + (new.upperBound - text.lowerBound) / 4)
+            try index.spend(8 + (new.upperBound - text.lowerBound) / 8)
             index.stack.translate(text, from: old, to: new)
         default: break
         }

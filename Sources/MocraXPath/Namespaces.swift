@@ -1,4 +1,4 @@
-import CMocraHTML
+internal import CMocraHTML
 
 /// The namespace declarations of an XML document. HTML has none.
 ///

@@ -1,4 +1,4 @@
-import CMocraHTML
+internal import CMocraHTML
 
 /// A node of XPath's data model. Nodes compare in document order.
 struct Node: Comparable, Hashable {

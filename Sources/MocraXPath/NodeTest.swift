@@ -1,4 +1,4 @@
-import CMocraHTML
+internal import CMocraHTML
 
 /// What a step's test means in one document. Its ranges are of the expression's text.
 ///

@@ -1,11 +1,11 @@
-import CMocraHTML
+internal import CMocraHTML
 
 /// Evaluates XPath 1.0 on a parsed page. It remembers work that the rows of a list would repeat.
 ///
 /// Isolation: for one thread at a time.
 package final class XPathDocument {
     /// One result of an expression.
-    package enum Match: Equatable {
+    package enum Match: Equatable, Sendable {
         /// The root, an element or a text, by its number in the parser's tree.
         case node(UInt32)
         /// An attribute of this element, and the range of its value in the source.
@@ -45,6 +45,26 @@ package final class XPathDocument {
     ///
     /// - Parameter number: The context node's number in the parser's tree.
     package func evaluate(_ program: XPathProgram, from number: UInt32) throws(XPathError) -> [Match] {
+        try run(program, from: number) { evaluator, focus throws(XPathError) in
+            if let value = try computedValue(evaluator, focus) { return [value] }
+            let nodes = try evaluator.nodes(program.root, focus)
+            try index.spend(Self.stepsPerMatch * nodes.count)
+            return nodes.map(match)
+        }
+    }
+
+    /// The first of those results.
+    package func first(_ program: XPathProgram, from number: UInt32) throws(XPathError) -> Match? {
+        try run(program, from: number) { evaluator, focus throws(XPathError) in
+            if let value = try computedValue(evaluator, focus) { return value }
+            return try evaluator.first(program.root, focus).map(match)
+        }
+    }
+
+    @inline(__always)
+    private func run<Result>(
+        _ program: XPathProgram, from number: UInt32, _ body: (Evaluator, Focus) throws(XPathError) -> Result
+    ) throws(XPathError) -> Result {
         guard !index.markup.isCut else { throw .tooCostly }
         guard let entry = index.entry(ofNumber: number) else {
             throw .invalid(offset: 0, reason: "XPath cannot start inside a <template> element")
@@ -54,7 +74,7 @@ package final class XPathDocument {
         index.stack.truncate(to: 0)
         defer { totalStepsLeft -= steps - max(0, index.stepsLeft) }
         do {
-            return try matches(try evaluator(for: program), Focus(Node(entry: entry)))
+            return try body(try evaluator(for: program), Focus(Node(entry: entry)))
         } catch {
             // What they remember may be half written.
             evaluators.removeAll()
@@ -62,26 +82,25 @@ package final class XPathDocument {
         }
     }
 
-    private func matches(_ evaluator: Evaluator, _ focus: Focus) throws(XPathError) -> [Match] {
+    /// Nil if the program's result is a node-set.
+    private func computedValue(_ evaluator: Evaluator, _ focus: Focus) throws(XPathError) -> Match? {
         let root = evaluator.program.root
         let type = evaluator.program.terms[root].type
-        guard type == .nodes else {
-            try evaluator.pushString(root, focus)
-            let text = index.stack.string(from: 0)
-            let origin = evaluator.origin.map { $0.isEntry ? index.entries[$0.entry].number : 0 }
-            return [type == .number ? .number(text) : .string(text, origin: origin ?? 0)]
+        guard type != .nodes else { return nil }
+        try evaluator.pushString(root, focus)
+        let text = index.stack.string(from: 0)
+        let origin = evaluator.origin.map { $0.isEntry ? index.entries[$0.entry].number : 0 }
+        return type == .number ? .number(text) : .string(text, origin: origin ?? 0)
+    }
+
+    private func match(_ node: Node) -> Match {
+        let number = index.entries[node.entry].number
+        if node.isEntry { return .node(number) }
+        guard let attribute = node.attribute else {
+            return .string(knownNamespaces?.declarations[node.namespace ?? 0].uri ?? "", origin: 0)
         }
-        let nodes = try evaluator.nodes(root, focus)
-        try index.spend(Self.stepsPerMatch * nodes.count)
-        return nodes.map { node in
-            let number = index.entries[node.entry].number
-            if node.isEntry { return .node(number) }
-            guard let attribute = node.attribute else {
-                return .string(knownNamespaces?.declarations[node.namespace ?? 0].uri ?? "", origin: 0)
-            }
-            let value = index.attributes[attribute].value
-            return .attribute(number, value: value.start..<value.end)
-        }
+        let value = index.attributes[attribute].value
+        return .attribute(number, value: value.start..<value.end)
     }
 
     private func evaluator(for program: XPathProgram) throws(XPathError) -> Evaluator {

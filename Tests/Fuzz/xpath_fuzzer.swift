@@ -2,7 +2,7 @@
 // folder: CMocraHTML
 // libFuzzer entry for XPath. The input's first line is an expression, and the rest is a page, which is read
 // as both HTML and XML. A search that stops early must give the first result of the whole search.
-import CMocraHTML
+internal import CMocraHTML
 
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzzOne(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
@@ -39,8 +39,9 @@ private func search(
     for number in 0..<UInt32(min(markup.nodeCount, 12)) {
         // A new document remembers nothing from the other nodes.
         guard let all = try? document.evaluate(whole, from: number),
-            let one = try? XPathDocument(markup).evaluate(first, from: number)
+            case .success(let one) = Result(catching: { try XPathDocument(markup).first(first, from: number) }
+            )
         else { return }
-        precondition(all.first == one.first)
+        precondition(all.first == one)
     }
 }

@@ -147,7 +147,7 @@ struct XPathPeerTests {
                 let start = elements[number % elements.count]
                 let nodes = start.xpath(expression).nodes
                 let ours = nodes.compactMap { Self.describe($0, numbers) }
-                let first = start.xpath(expression, wantsFirst: true).nodes.first
+                let first = start.first(expression)
                 if !ours.isEmpty { foundCount += 1 }
                 guard ours != answer[number] || first != nodes.first else { continue }
                 let difference = "\(ours.prefix(9)), not \(answer[number].prefix(9))"

@@ -46,6 +46,13 @@ struct DeclaredField: Sendable {
         var split: SplitDigits?
         /// Whether the selector gave all the text of `origin`, which the text of `split` can then replace.
         var isWholeText = false
+
+        /// All matches of a pattern in one element share the search.
+        mutating func findSplitDigits(after previous: Found?) {
+            guard let origin else { return }
+            split = previous?.origin == origin ? previous?.split : SplitDigits(in: origin)
+            if let split, isWholeText { value = .text(split.text) }
+        }
     }
 
     private var valueKind: Kind? { isFile ? .url : kind == .list ? elementKind : kind }
@@ -59,11 +66,20 @@ struct DeclaredField: Sendable {
         _ problems: inout FieldProblems, _ pageValues: inout PageValues
     ) throws(DeclaredError) -> DeclaredValue? {
         if isPageLevel, let known = pageValues[name] { return known }
-        var found = try find(in: isPageLevel ? .page : part, of: page, input)
-        if isNumeric { Self.findSplitDigits(&found) }
-        var values: [DeclaredValue?] = []
-        for one in found { values.append(converted(one, page, &problems)) }
-        let value = kind == .list ? list(values, found) : values.first ?? nil
+        let part = isPageLevel ? .page : part
+        var value: DeclaredValue?
+        if kind == .list {
+            var found = try findAll(in: part, of: page, input)
+            var values: [DeclaredValue?] = []
+            for index in found.indices {
+                if isNumeric { found[index].findSplitDigits(after: index > 0 ? found[index - 1] : nil) }
+                values.append(converted(found[index], page, &problems))
+            }
+            value = list(values, found)
+        } else if var found = try findFirst(in: part, of: page, input) {
+            if isNumeric { found.findSplitDigits(after: nil) }
+            value = converted(found, page, &problems)
+        }
         if isPageLevel { pageValues[name] = .some(value) }
         return value
     }
@@ -108,40 +124,38 @@ struct DeclaredField: Sendable {
         return origin.language(fallback: header.count == 1 ? header[0] : nil).flatMap(ValueLocale.ofPage)
     }
 
-    private static func findSplitDigits(_ found: inout [Found]) {
-        for index in found.indices {
-            guard let origin = found[index].origin else { continue }
-            // All matches of a pattern in one element share the search.
-            let isRepeated = index > 0 && found[index - 1].origin == origin
-            guard let split = isRepeated ? found[index - 1].split : SplitDigits(in: origin) else { continue }
-            found[index].split = split
-            if found[index].isWholeText { found[index].value = .text(split.text) }
-        }
-    }
-
-    private func find(
+    private func findAll(
         in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput
     ) throws(DeclaredError) -> [Found] {
         switch source {
         case .content(let content):
-            return try content.values(in: part, of: page, wantsFirst: kind != .list).map { Found(value: $0) }
+            return try content.values(in: part, of: page, wantsFirst: false).map { Found(value: $0) }
         case .template(let template):
-            let value = try template.value(input, page: page.url.href)
-            return (kind == .list ? value.elements : [value]).map { Found(value: $0) }
-        case .expression(let expression) where kind == .list:
+            return try template.value(input, page: page.url.href).elements.map { Found(value: $0) }
+        case .expression(let expression):
             return page.select(expression, in: part).flatMap(\.elements).compactMap { part in
                 let found = found(part)
                 guard case .element(let node) = part, node.isTextAmongOthers, isTrimmed else { return found }
                 // The white space between tags is not a cell.
                 return found.value.text.allSatisfy(\.isWhitespace) ? nil : found
             }
+        }
+    }
+
+    private func findFirst(
+        in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput
+    ) throws(DeclaredError) -> Found? {
+        switch source {
+        case .content(let content):
+            return try content.values(in: part, of: page, wantsFirst: true).first.map { Found(value: $0) }
+        case .template(let template): return Found(value: try template.value(input, page: page.url.href))
         case .expression(let expression):
-            guard let first = page.select(expression, in: part, wantsFirst: true).first else { return [] }
-            guard valueKind == .url else { return [found(first)] }
+            guard let first = page.first(expression, in: part) else { return nil }
+            guard valueKind == .url else { return found(first) }
             // A URL is that of the first match that has one.
             let isLink = { (part: PagePart) in Response.link(of: part) != nil }
             let link = first.elements.first(where: isLink)
-            return (link ?? page.select(expression, in: part).first(where: isLink)).map { [found($0)] } ?? []
+            return (link ?? page.select(expression, in: part).first(where: isLink)).map(found)
         }
     }
 
@@ -211,6 +225,7 @@ struct DeclaredField: Sendable {
 
     /// Parses an integer, which may also be written as 5.0 or 5e3.
     private static func integer(_ text: String) -> Int? {
+        if let number = Int(text) { return number }
         let whole = text.prefix { $0 != "." }
         if text[whole.endIndex...].dropFirst().allSatisfy({ $0 == "0" }), let number = Int(whole) {
             return number

@@ -43,6 +43,10 @@ package struct DateReader {
     }
 
     package func read(_ original: String) -> Conversion<WallClockInstant> {
+        let written = original.utf8.prefix(Self.bytesMax + 1).map(ASCII.lowercased)
+        if written.count <= Self.bytesMax, let instant = CalendarDate.w3c(written.span) {
+            return Conversion(instant)
+        }
         guard var text = Self.normalized(original) else { return Conversion(nil) }
         if let match = Self.basicISO.firstMatch(in: text) {
             text = zip(1...6, ["-", "-", "t", ":", ":", ""]).map { (match[$0] ?? "") + $1 }.joined()
