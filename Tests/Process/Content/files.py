@@ -164,7 +164,8 @@ def test_assets(lab: Lab) -> None:
         <style>p { background: url("block.png") }</style><img src=/excluded.png>"""
     site = Site(lab, assets | {"/": Reply(home)})
     flags = ("--assets", "--depth", "0", "--include", "nothing", "--exclude", "excluded")
-    items, _ = crawl(lab, site, *flags, "--save", "files", "--save-type", "pdf", "-o", "pages.warc.gz")
+    no_pdf = ("--save-type", "pdf", "--allow-empty")
+    items, _ = crawl(lab, site, *flags, "--save", "files", *no_pdf, "-o", "pages.warc.gz")
     expected = {site.url + path: str(reply.body).encode() for path, reply in assets.items()}
     assert saved(lab, items.values()) == expected
     assert sorted(site.paths) == sorted([*assets, "/", "/robots.txt"])
@@ -250,7 +251,7 @@ def test_only_pages_have_a_total_timeout(lab: Lab) -> None:
 
 def test_a_file_that_ends_early_is_not_saved(lab: Lab) -> None:
     site = Site(lab, {"/": links("/cut"), "/cut": Reply("short", BINARY, length=100)})
-    items, _ = crawl(lab, site, "--save", "files", *NO_RETRIES)
+    items, _ = crawl(lab, site, "--save", "files", *NO_RETRIES, code=3)
     assert not saved(lab, items.values()) and items["/cut"]["error"] == "reset", items
 
 

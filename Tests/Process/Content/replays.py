@@ -152,7 +152,7 @@ def test_a_stream_has_a_row_for_every_capture(lab: Lab, layout: str) -> None:
     )
     data = data if layout == "members" else gzip.decompress(data)
     data = gzip.compress(data) if layout == "whole" else data
-    items, log = replay(lab, "--stream", "--warc=-", data=data)
+    items, log = replay(lab, "--stream", "--warc=-", data=data, code=3)
     assert titles(items) == ["old", "new", "old"] and "revisit records were skipped" in log
     assert "add --stream" in replay(lab, "--warc=-", data=data, code=2)[1]
 

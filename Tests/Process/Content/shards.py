@@ -125,7 +125,7 @@ def test_a_site_crawl_takes_the_filters_of_save(lab: Lab) -> None:
 
 def test_cached_files_reach_the_shard(lab: Lab) -> None:
     site = listed(lab, images(5))
-    run(lab, *LIST, "--cache=cache", "--cache-ttl=1h", "--select=a=regex:a")
+    run(lab, *LIST, "--cache=cache", "--cache-ttl=1h", "--select=a=regex:a", "--allow-empty")
     requests = len(site.paths)
     run(lab, *LIST, "--cache=cache", "--cache-ttl=1h", "-o=files.tar", "--fresh")
     assert check_rows(lab, site) and set(site.paths[requests:]) <= {"/robots.txt"}
