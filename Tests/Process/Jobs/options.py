@@ -15,7 +15,7 @@ PROSE = (
     "<p>The crawler reads this paragraph, which is long enough to count as the content of its page.</p>" * 3
 )
 # What differs between two runs of one command, and the id that only a cluster's tables have.
-VOLATILE = {"fetch_ms", "fetched_at", "_mocra_id", "file"}
+VOLATILE = {"fetch_ms", "fetched_at", "_mocra_id", "file", "shard"}
 # These options select where a job runs, or how the command reports, and have their own tests.
 OF_THE_COMMAND = {"quiet", "json", "job", "print-job", "submit", "key-file", "account", "detach", "attach"}
 OF_THE_COMMAND |= {"resume", "ignore-move", "name", "strict"}
