@@ -4,9 +4,6 @@ import HeapModule
 import MocraFastPath
 
 extension HostMachine {
-    /// The most queued URLs that are examined in the search for a probe.
-    private static var trialsLookedAt: Int { 16 }
-
     private static var timeoutsMax: UInt8 { 3 }
 
     /// Gives up a host of a list after several response timeouts in a row.
@@ -39,7 +36,8 @@ extension HostMachine {
         guard !waiting.isEmpty else { return nil }
         let index = waiting[politeness.restCount % waiting.count]
         var passedOver: [QueueRecord] = []
-        while passedOver.count < Self.trialsLookedAt, var last = origins[index].queue.popMax() {
+        // Retries join the far end, so any number of them may stand before the last untried URL.
+        while var last = origins[index].queue.popMax() {
             guard table.contains(last.id) else { continue }
             if table[last.id].starts == 0 {
                 last.priority = .max
