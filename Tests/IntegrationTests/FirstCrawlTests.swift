@@ -121,7 +121,7 @@ struct FirstCrawlTests {
 
     @Test(
         "a crawl writes an item for a large video without downloading its body",
-        arguments: [[], ["--select", "h=css:h1"]])
+        arguments: [[], ["--select", "h=css:title"]])
     func media(options: [String]) async throws {
         let head = Script.head(200, [("Content-Type", "video/mp4"), ("Content-Length", "500000000")])
         let pages: [String: Script] = [
