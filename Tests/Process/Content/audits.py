@@ -14,7 +14,7 @@ FACTS = "--select=facts=response:$"
 UNKNOWN = dict.fromkeys(["address", "protocol", "tls_version", "certificate"])
 
 
-@pytest.mark.parametrize("flags", [[], ["--save=files"]])
+@pytest.mark.parametrize("flags", [[], ["--save=files", "--allow-empty"]])
 @pytest.mark.parametrize("version", ["1.2", "1.3"])
 def test_the_certificate_is_known_on_resumed_sessions_too(lab: Lab, version: str, flags: list[str]) -> None:
     command = (

@@ -19,6 +19,7 @@ from Content.sites import (
     redirect,
     run,
     start,
+    unread,
     wait_until,
     warnings,
 )
@@ -67,8 +68,8 @@ def test_content_fields(lab: Lab) -> None:
         (Reply("%PDF", "application/pdf"), "pdf"),
     ):
         site.pages["/"] = reply
-        items, summary = crawl(lab)
-        assert not items and any(name.startswith(code) for name in warnings(summary)), summary
+        items, summary = crawl(lab, "--allow-empty")
+        assert not items and any(name.startswith(code) for name in unread(summary)), summary
 
 
 def test_precise_content_lacks_doubtful_text_in_every_interface(lab: Lab) -> None:

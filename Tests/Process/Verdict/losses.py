@@ -119,3 +119,10 @@ def test_a_sharded_job_has_the_commands_exit_codes(lab):
     jobs.summary(fleet.submit(*empty, "--allow-empty"))
     broken = shop(lab, 1, 3, host="127.0.4.2")
     assert warnings(jobs.summary(fleet.submit(broken.url, "--json"), 3)) == {"pages_lost": 3}
+
+
+def test_a_page_with_its_assets_needs_no_other_file(lab):
+    site = Site(
+        lab, {"/": Reply("<p>Tea<img src=/a.png>"), "/a.png": Reply(b"\x89PNG\r\n\x1a\n", "image/png")}
+    )
+    assert crawl(lab, site, "--assets", "--save", "out", "--strict")[0]["/a.png"]["path"]
