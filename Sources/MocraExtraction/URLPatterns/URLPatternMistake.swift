@@ -71,7 +71,7 @@ package enum URLPatternMistake: Sendable, Equatable {
             let isHost: Bool = segment.contains("\\.") || segment.contains(".") && !segment.contains(".*")
             form += rest.first == "/" ? "https?://[^/]+" : isHost ? "https?://" : "https?://[^/]+/"
         }
-        return form
+        return (try? TextPattern(form))?.mayMatchURL == true ? form : nil
     }
 
     /// The text with a placeholder for each escaped class or literal star, and for each bracketed class.
