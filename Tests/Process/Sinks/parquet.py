@@ -152,7 +152,7 @@ def test_resume_and_empty_run(lab: Lab) -> None:
     for flags in (["--fresh"], ["--no-state"]):
         site = serve_items(lab, [{"id": 1}], 1, id={"type": "int"})
         site.pages["/0"].body = "[]"
-        run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, *flags)
+        run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, "--allow-empty", *flags)
         assert read_rows([path]) == [] and column_types(path)["id"] == "int64"
 
 
