@@ -173,11 +173,14 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         for addition in added ?? [] { addition.remove() }
         if metricsOptions.metrics != nil { CrawlMetrics.shared.watch(engine, state: state?.path) }
         if !goesOn { try state?.removeSpiderFiles() }
-        if let state, let directory = plan.files?.directory {
-            SavedFileLog.keep(for: directory, in: CrawlOverrides(state: state.path).directory)
-        }
+        if let state { Self.logSavedFiles(of: plan, in: state) }
         plan.warnAboutIdleCache()
         return (engine, options, plan, state)
+    }
+
+    private static func logSavedFiles(of plan: CrawlPlan, in state: CrawlState) {
+        guard let directory = plan.files?.directory else { return }
+        SavedFileLog.keep(for: directory, in: CrawlOverrides(state: state.path).directory)
     }
 
     /// The engine's settings. Prints warnings about those that cannot work as intended.

@@ -386,6 +386,9 @@ package final class CompiledModule: Sendable {
     /// Whether its first step is a `ListStep`.
     var isList: Bool { nodes[0].rules?.reach == .listInput }
 
+    /// Whether each seed stands for itself, and adds nothing to the sites of the others.
+    var hasUnrelatedSeeds: Bool { isList }
+
     /// Whether it follows links to any number of domains. A module that sets no scope usually stays on a few
     /// sites, so that does not count.
     var isOpenCrawl: Bool { !isList && scope.isOpen && (listsPages || scope != .any) }

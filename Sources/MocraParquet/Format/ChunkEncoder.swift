@@ -13,7 +13,7 @@ enum PageEncoding: Int {
 
 /// Encodes column chunks: an optional dictionary page, and version 1 data pages that end at row boundaries.
 struct ChunkEncoder: ~Copyable {
-    /// Unchecked: only its own job uses it while the runner works.
+    /// Guard of `@unchecked Sendable`: only its own job uses it while the runner works.
     private final class Page: @unchecked Sendable {
         var body = ByteBuffer()
         var compressed = ByteBuffer()

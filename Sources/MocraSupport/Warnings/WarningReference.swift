@@ -7,12 +7,13 @@ extension WarningCode {
 
             # Warning codes
 
-            A run [warns](guides/crawl.md#incomplete-crawls) when its result may be incomplete or wrong. The warning
-            itself has an example, and the names and numbers that are `…` here. Each code lists up to 20 hosts or
-            fields, and groups the rest as `(others)`.
+            A run [warns](guides/crawl.md#incomplete-crawls) when its result may be incomplete or wrong.
+            The warning itself has an example, and the names and numbers that are `…` here. Each code lists
+            up to 20 hosts or fields, and groups the rest as `(others)`.
 
-            The class decides the [exit code](guides/crawl.md#exit-codes). A note changes nothing, a possible loss gives
-            3 with `--strict`, and a certain loss always does. Your own modules can add codes, which are possible losses.
+            The class decides the [exit code](guides/crawl.md#exit-codes). A note changes nothing, a possible
+            loss gives 3 with `--strict`, and a certain loss always does. Your own modules can add codes,
+            which are possible losses.
 
             | Code | Cause | Remedy | Class |
             |---|---|---|---|

@@ -185,7 +185,7 @@ struct DownloadMachine: Sendable {
         if status == 416, total == nil, position == size, range == nil || range == "bytes */\(size)" {
             return .finish
         }
-        guard status == 206, Self.isUnencoded(headers), isSameVersion(headers), let range, accept(range)
+        guard status == 206, Self.isUnencoded(headers), isSameVersion(headers), let range, takeRange(range)
         else { return .restart }
         wasServed = true
         return .receive
@@ -306,7 +306,7 @@ struct DownloadMachine: Sendable {
     }
 
     /// Accepts a Content-Range that begins at `position`, and contradicts nothing that is known of the size.
-    private mutating func accept(_ range: String) -> Bool {
+    private mutating func takeRange(_ range: String) -> Bool {
         let prefix = "bytes \(position)-"
         let parts = range.dropFirst(prefix.count).split(separator: "/", omittingEmptySubsequences: false)
         guard range.hasPrefix(prefix), parts.count == 2, let last = Int(parts[0]), last >= position,

@@ -72,8 +72,8 @@ final class HeaderScope: Sendable {
 
     private func getsCredentials(_ page: PendingRequest, _ field: HeaderField) -> Bool {
         let (url, module) = (page.request.url, modules[page.moduleIndex])
-        // Every input of a list is a seed, so one that redirects must not reach another's origin.
-        if module.isList, page.isRedirect,
+        // A seed that redirects must not reach another one's origin.
+        if module.hasUnrelatedSeeds, page.isRedirect,
             page.request.has(.fallback) || page.redirectChain[0].origin != url.origin
         {
             return false
@@ -95,10 +95,10 @@ final class HeaderScope: Sendable {
         if page.isStart {
             guard let seed = page.redirectChain.first else { return true }
             if Self.staysOnSite(seed, url) {
-                if !module.isList, !isStanding { marks.insert(Self.mark(url, module)) }
+                if !module.hasUnrelatedSeeds, !isStanding { marks.insert(Self.mark(url, module)) }
                 return true
             }
-            if module.isList { return false }
+            if module.hasUnrelatedSeeds { return false }
         }
         if isStanding, module.taskRules.keptInScope != nil, module.hasOrdinaryLinks(step: page.nodeIndex) {
             // Each task has a scope of its own, which has admitted the link.
