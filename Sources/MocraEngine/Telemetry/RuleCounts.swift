@@ -85,6 +85,7 @@ enum RuleEvidence: String {
     case triedSelectors = "tried_selectors"
     case matchedSelectors = "matched_selectors"
     case mayBeEmpty = "may_be_empty"
+    case hasPurpose = "has_purpose"
 }
 
 extension RuleCount {

@@ -85,12 +85,18 @@ package struct RunVerdict {
             return CrawlWarning(
                 "no_items", example: pages.example,
                 cause: "pages were read, but gave no item" + (isUnindexed ? " because of noindex" : ""),
-                remedy: isUnindexed ? "if the site is yours, use --keep-noindex" : nil)
+                remedy: isUnindexed ? noindexRemedy : nil)
         }
         guard rules[.triedSelectors].matched > 0, rules[.matchedSelectors].matched == 0 else { return nil }
         return CrawlWarning(
             "no_items", example: rules[.triedSelectors].example,
             cause: "no selector matched on any page, so the rows lack all their fields")
+    }
+
+    private var noindexRemedy: String {
+        rules[.hasPurpose].matched > 0
+            ? "under a usage purpose, noindex always holds; if the job may be empty, use --allow-empty"
+            : "if the site is yours, use --keep-noindex"
     }
 
     // MARK: Links

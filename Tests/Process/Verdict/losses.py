@@ -75,6 +75,14 @@ def test_a_module_without_items_exits_with_3_unless_it_may_be_empty(lab):
     assert not scrape(lab, site, "h1", code=0)
 
 
+def test_a_crawl_with_a_purpose_is_not_advised_to_keep_noindex(lab):
+    site = Site(lab, {"/": article("tea", '<meta name="robots" content="noindex">')})
+    _, summary = crawl(lab, site, "--purpose", "search", code=3)
+    [remedy] = [warning["remedy"] for warning in summary["warnings"] if warning["code"] == "no_items"]
+    assert "purpose" in remedy and "--keep-noindex" not in remedy
+    crawl(lab, site, "--purpose", "search", "--allow-empty")
+
+
 def test_one_matching_selector_is_enough(lab):
     site = shop(lab, 2, 0)
     assert "no_items" in warnings(crawl(lab, site, "--select", "price=css:.price", code=3)[1])

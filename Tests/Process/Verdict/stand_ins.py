@@ -102,6 +102,26 @@ def test_a_consent_wall_is_an_error_in_each_row(lab):
     assert warnings(summary) == {"stand_in": 3, "no_items": 3}
 
 
+@pytest.mark.parametrize("part", ["main", "div"])
+def test_a_short_page_with_a_cookie_banner_is_no_consent_wall(lab, part):
+    body = f"<{part}><h1>Forms</h1><p>{'Read this form, and sign it. ' * 10}</{part}>{BANNER}"
+    pages = {"/setup": Reply(f"<title>Before you continue</title>{body}"), "/informed-consent": Reply(body)}
+    site = Site(lab, pages | {"/old": redirect("/informed-consent"), "/": links("/setup", "/old")})
+    items, _ = crawl(lab, site, "--content", "text", "--whole-page", "--strict")
+    assert all("sign it" in items[path]["text"] for path in pages)
+
+
+@pytest.mark.parametrize(
+    ("target", "lost"), [(CONSENT, 6), (CHECKS["/refusal"], 6), (LOGIN, None), (article("tea"), None)]
+)
+def test_each_page_that_redirects_to_one_stand_in_is_lost(lab, target, lost):
+    # Some of the redirects are found only after their target has been fetched.
+    early, late = ({f"/{name}{n}": redirect("/consent") for n in range(3)} for name in ("early", "late"))
+    way = {"/": links(*early, "/a"), "/a": links("/b"), "/b": links("/c"), "/c": links(*late)}
+    site = Site(lab, early | late | way | {"/consent": target})
+    assert warnings(crawl(lab, site, code=3 if lost else 0)[1]).get("pages_lost") == lost
+
+
 def test_an_anonymous_crawls_redirects_to_a_login_are_errors_but_no_loss(lab):
     paths = [f"/members/{n}" for n in range(4)]
     pages = {path: redirect(f"/login?next={path}") for path in paths}

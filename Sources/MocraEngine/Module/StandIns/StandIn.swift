@@ -14,6 +14,7 @@ enum StandIn: Sendable {
     ]
     /// A page with more visible bytes may be an article with a cookie banner.
     private static let consentBytesMax: Int = 3_000
+    private static let mainPartsMax: Int = 4
 
     /// Nil for the requested page. Only a bot check is recognized under an error status.
     init?(_ response: borrowing Response) {
@@ -70,7 +71,17 @@ enum StandIn: Sendable {
         if page.isBlank { return page.hasScript }
         let document = response.document
         return page.mentionsCookies && !document.css("form, button").isEmpty
-            && (textBytesMax == .max || document.css("article").isEmpty)
+            && (textBytesMax == .max || !hasOwnContent(document))
+    }
+
+    /// Whether the page has an article, or a main part that is not about cookies and asks for no choice.
+    private static func hasOwnContent(_ document: HTMLDocument) -> Bool {
+        guard document.css("article").isEmpty else { return true }
+        return document.css("main, [role=main], :has(> h1)").prefix(mainPartsMax).contains { part in
+            let text: String = part.text
+            return text.utf8.count > StubPage.noticeBytesMax && !text.lowercased().contains("cookie")
+                && part.css("form, button").isEmpty
+        }
     }
 
     private static func isLoginPage(_ response: borrowing Response) -> Bool {

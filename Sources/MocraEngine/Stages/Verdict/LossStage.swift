@@ -5,6 +5,13 @@ import Synchronization
 ///
 /// A page that succeeds costs a few reads of flags: each fact about those is recorded only once.
 final class LossStage: Feature, VerdictStage {
+    /// The pages that redirect to one URL. Only the first of them leads to a fetch.
+    private struct Target {
+        /// Less the first, which counts when the URL is fetched.
+        var uncounted: Int = -1
+        var isStandIn: Bool = false
+    }
+
     private let context: FeatureContext
     /// By module: whether its pages are read for the run's item outputs. The code of a Swift module may do
     /// anything with them.
@@ -15,6 +22,7 @@ final class LossStage: Feature, VerdictStage {
     private let hasTriedSelectors: Atomic<Bool> = Atomic(false)
     private let hasMatchedSelector: Atomic<Bool> = Atomic(false)
     private let seedSites: Mutex<Set<Substring>> = Mutex([])
+    private let targets: Mutex<RecentTable<Target>> = Mutex(RecentTable(generationMax: 1_024))
 
     init?(_ context: FeatureContext) {
         guard !context.plan.isStanding else { return nil }
@@ -30,12 +38,20 @@ final class LossStage: Feature, VerdictStage {
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
         guard case .commit = verdict else { return verdict }
         if attempt.entry.depth == 0, !expectsBadSites[attempt.module] { countSite(of: attempt) }
+        if let next = attempt.next, next.redirectChain.count > attempt.page.redirectChain.count,
+            !next.request.dontFilter, !expectsBadSites[attempt.module]
+        {
+            countRedirects(to: next.request.url, attempt) { $0.uncounted += 1 }
+        }
         if attempt.record.error != nil || attempt.standIn != nil {
             if isLost(attempt) {
                 let isStored: Bool =
                     context.store != nil && attempt.record.isTransient && attempt.canRetryLater
                 attempt.ruleCounts.append(
                     RuleCount(isStored ? .retryablePages : .lostPages, example: attempt.url.href))
+                if attempt.standIn != nil, !attempt.page.redirectChain.isEmpty {
+                    countRedirects(to: attempt.url, attempt) { $0.isStandIn = true }
+                }
             }
             if let standIn = attempt.standIn, standIn != .loginPage, 200..<300 ~= attempt.record.status {
                 attempt.ruleCounts.append(
@@ -62,12 +78,28 @@ final class LossStage: Feature, VerdictStage {
         if context.plan.configuration.crawler.allowsEmpty {
             progress.counters.rules.add(RuleCount(.mayBeEmpty))
         }
+        if context.modules.contains(where: { !$0.purposes(under: context.plan.configuration.usage).isEmpty })
+        {
+            progress.counters.rules.add(RuleCount(.hasPurpose))
+        }
         if context.selectors.hasMatch == true { progress.counters.rules.add(RuleCount(.matchedSelectors)) }
     }
 
     private func note(_ evidence: RuleEvidence, _ isNoted: borrowing Atomic<Bool>, _ attempt: Attempt) {
         guard !isNoted.exchange(true, ordering: .relaxed) else { return }
         attempt.ruleCounts.append(RuleCount(evidence, example: attempt.url.href))
+    }
+
+    /// Once `url` is known as a stand-in, each page that redirects to it is lost.
+    private func countRedirects(to url: WebURL, _ attempt: Attempt, _ change: (inout Target) -> Void) {
+        let key: UInt64 = url.canonicalized().fingerprint.low
+        let lost: Int = targets.withLock { table in
+            table.update(key, default: Target()) { target in
+                change(&target)
+                return target.isStandIn ? exchange(&target.uncounted, with: 0) : 0
+            }
+        }
+        if lost > 0 { attempt.ruleCounts.append(RuleCount(.lostPages, matched: lost, example: url.href)) }
     }
 
     private func isReadForItems(_ attempt: Attempt) -> Bool {
