@@ -88,6 +88,7 @@ struct CrawlReviewTests {
         let link = "http://a.test/b?PHPSESSID=\(Self.token)"
         let site = FakeSite([
             "http://a.test/": .page(["/a"]), "http://a.test/a": .page([link, "http://www.a.test/"]),
+            "http://a.test/b": .page([]),
         ])
         let store = MemoryStore()
         for pages in [1, 9] {
