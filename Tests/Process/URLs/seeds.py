@@ -47,6 +47,22 @@ def test_other_scripts_are_no_redirects_and_a_forward_keeps_its_other_links(lab)
     assert crawl(lab, site)[0].keys() == {"/", "/de/", "/fr/", *pages}
 
 
+@pytest.mark.parametrize(
+    "delay",
+    [
+        '<meta http-equiv=refresh content="5; url=/next">',
+        "<script>setTimeout(function () { location = '/next' }, 5000)</script>",
+    ],
+)
+def test_a_page_that_waits_for_its_reader_keeps_its_fields(lab, delay):
+    site = Site(lab, {"/": Reply(f"{delay}<h1>Slide</h1><img src=/1.jpg>"), "/next": article("bees")})
+    select = ("--select", "h=css:h1")
+    items = crawl(lab, site, *select)[0]
+    assert {path: item.get("h") for path, item in items.items()} == {"/": "Slide", "/next": "About bees"}
+    done = run(lab, "crawl", "--from=-", "--list", "--no-state", *select, *FAST, input=site.url)
+    assert json.loads(done.stdout)["h"] == "Slide"
+
+
 def moved_web(lab, status=301, target="/"):
     def serve(host, path):
         if path == "/robots.txt":
@@ -192,6 +208,7 @@ def test_a_long_url_is_fetched_unless_it_has_grown(lab):
     [
         ('<img src="/iiif/scan{0}/full/default.jpg">', True),
         ('<img src="/blank.gif" data-src="/scans/{0}.jpg">', True),
+        ('<img width=0 height=0 sizes=100vw srcset="/scans/{0}.jpg 640w">', True),
         ('<img src="/pixel.gif?r={0}7731">', False),
         ('<img src="/count/{0}7731/{0}.gif?id={0}" width=1 height=1>', False),
     ],

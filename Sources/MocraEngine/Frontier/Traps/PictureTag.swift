@@ -16,6 +16,8 @@ struct PictureTag {
     /// - Parameter tag: From its name to its closing bracket.
     init(_ tag: Span<UInt8>) {
         var index = 0
+        var isTiny = false
+        var hasOtherSource = false
         while index < tag.count {
             let start = index
             while index < tag.count, tag[index] != UInt8(ascii: "="), !ASCII.isWhitespace(tag[index]) {
@@ -36,15 +38,15 @@ struct PictureTag {
                 || attribute.hasPrefix(ignoringCase: "data-lazy")
             {
                 add(value)
+                if !attribute.equals(ignoringCase: "src") { hasOtherSource = true }
             } else if attribute.equals(ignoringCase: "width") || attribute.equals(ignoringCase: "height"),
                 value.equals(ignoringCase: "0") || value.equals(ignoringCase: "1")
             {
-                // A tracking pixel shows nothing.
-                name = 0
-                url = 0
-                return
+                isTiny = true
             }
         }
+        // A tracking pixel shows nothing. A lazy or responsive picture gets its real size from elsewhere.
+        if isTiny, !hasOtherSource { (name, url) = (0, 0) }
     }
 
     private mutating func add(_ source: Span<UInt8>) {

@@ -29,7 +29,10 @@ final class ForwardStage: Feature, ResponseStage {
         let (module, target, chain) = (
             context.modules[attempt.module], written.foldingSpelling, response.redirectChain
         )
-        let keepsPages = attempt.rules?.saving != nil || module.checksLinks
+        // A page that waits for its reader, as a slide or a download's page does, has content of its own.
+        let keepsPages =
+            attempt.rules?.saving != nil || module.checksLinks
+            || PageForward.target(ofStub: response, isImmediate: true) == nil
         guard !module.isList || !keepsPages,
             attempt.decision == .parse, response.rendering == nil, attempt.isInScope,
             !response.robots.nofollow,
