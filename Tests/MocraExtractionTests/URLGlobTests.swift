@@ -10,6 +10,7 @@ import Testing
         ("/a/**/z", "/a/z /a/b/c/z", "/az /a/bz /a/b?to=/z"),
         ("*.{pdf,zip}", "/a.pdf /b/c.zip?v=1", "/a.pdfx /apdf /get?f=a.pdf"),
         ("print/*", "/print/a /b/print/a", "/reprint/a /print/a/b"),
+        ("*/docs/*", "/docs/a /en/v2/docs/a", "/mydocs/a /docs/a/b"),
         ("**/list", "/list /a/b/list", "/playlist"),
         ("*?sort=*", "/?sort=a /a/b?sort=a&c=/", "/a/sort=a"),
         ("?*print=1*", "/a/b?x=1&print=1", "/print=1"),

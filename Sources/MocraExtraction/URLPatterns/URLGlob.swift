@@ -28,6 +28,8 @@ package enum URLGlob {
             start = "^https?://" + (try host(&rest))
         } else {
             start = anyOrigin
+            // In "*/docs/*", the first star includes the host.
+            if rest.hasPrefix("*/") { rest = "*" + rest }
             if !rest.hasPrefix("/") {
                 rest = (rest.hasPrefix("?") ? "/**" : rest.hasPrefix("**") ? "/" : "/**/") + rest
             }
