@@ -279,3 +279,17 @@ def test_proxy_and_size_limit(lab: Lab) -> None:
     flags = [f"--proxy={proxy.url}", "--set=download_config.max_response_size=100000"]
     [item], summary = crawl(lab, "http://app.invalid/", "--render=always", HEADING, *flags)
     assert item["h"] == "1000 refused" and warnings(summary) == {"render_request_failed"}, (item, summary)
+
+
+def test_a_stand_in_is_judged_after_rendering(lab: Lab) -> None:
+    text = "A sentence of the real page. " * 100
+    loads = f"document.title = 'Tea'; document.body.innerHTML = '<h1>Tea</h1><p>{text}'"
+    blocks = "document.body.innerHTML = '<div id=px-captcha>Hold</div>'; document.title = 'Robot Check'"
+    pages = {
+        "/loads": Reply(f"<title>Just a moment</title><body><script>{loads}</script>"),
+        "/blocks": Reply(f"<title>Tea</title><body><script>{blocks}</script>"),
+    }
+    site = Site(lab, pages)
+    items, _ = crawl(lab, *(site.url + path for path in pages), "--render=always", HEADING)
+    found = {item["url"].removeprefix(site.url): (item.get("h"), item.get("error")) for item in items}
+    assert found == {"/loads": ("Tea", None), "/blocks": (None, "stand_in")}

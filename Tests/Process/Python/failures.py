@@ -201,3 +201,11 @@ def parse(self, response):
         pids = path.read_text().split()
         wait_until("the worker's end", lambda pids=pids: not any(map(is_running, pids)))
         path.unlink()
+
+
+def test_a_spider_receives_a_bot_check_and_the_run_reports_it(lab):
+    check = Reply("<title>Just a moment...</title><script>start()</script>")
+    url = lab.serve(lambda request: check if request.path == "/0" else Reply(status=404)).base_url
+    parse = 'def parse(self, response):\n    yield {"title": response.css("title::text").get()}'
+    run = crawl(lab, write_spider(lab, parse, url), code=3)
+    assert run.items == [{"title": "Just a moment..."}] and "stand_in" in run.warnings
