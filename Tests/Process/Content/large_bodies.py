@@ -217,6 +217,22 @@ def test_a_large_pdf_gives_its_text(lab: Lab, flags: list[str]) -> None:
     assert site.paths.count("/b.zip") == 1
 
 
+def test_a_large_pdf_gives_its_text_under_any_type(lab: Lab) -> None:
+    if not shutil.which("pdftotext"):
+        raise Skip("pdftotext is not installed: run scripts/bootstrap --test")
+    body = pdf("Large").replace(b"startxref", b" " * 12 * MIB + b"startxref")
+    vague = "application/octet-stream"
+    documents = {"/get.php": Reply(body, vague), "/a.pdf": Reply(body, "text/plain")}
+    others = {"/blob": Reply(NOISE * 12, vague), "/b.iso": Reply(NOISE * 12, vague)}
+    site = Site(lab, documents | others | {"/": links(*documents), "/others": links(*others)})
+    items, _ = crawl(lab, site, "--content", "text", "--whole-page")
+    assert {(items[path]["text"], items[path].get("truncated")) for path in documents} == {("Large", None)}
+    start(lab, "crawl", site.url + "/others", *FAST, "--content", "text", "-o", "others.jsonl").wait()
+    cut = [item.get("truncated") for item in read_items(lab.directory / "others.jsonl")]
+    assert cut == [None, True, True]
+    assert site.paths.count("/b.iso") == 1
+
+
 def test_html_and_json_are_parsed_beyond_the_default_size_unless_one_is_given(lab: Lab) -> None:
     data = Reply(json.dumps({"padding": "a" * 11 * MIB, "last": "end"}), "application/json")
     site = Site(lab, {"/": Reply(f"<!--{'a' * 11 * MIB}-->{links('/data').body}"), "/data": data})

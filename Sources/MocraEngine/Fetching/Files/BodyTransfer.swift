@@ -37,7 +37,11 @@ final class BodyTransfer: @unchecked Sendable {
         self.writer = writer
         spool = writer?.spool ?? BodySpool()
         self.limits = limits
-        isRead = use.reads(type, at: request.url, isSaved: writer != nil)
+        // A document that is declared as text is still converted from the spool.
+        let isDocument = unsafe DocumentFormat.of(body: response.body.span.bytes, type: nil, name: "") != nil
+        isRead = use.reads(
+            isDocument ? ContentType.parse(ContentType.binary) : type, at: request.url, isSaved: writer != nil
+        )
         // An archive takes a body that fits from memory, where it can hash several at once.
         let isKept = isRead || use.isArchived || writer == nil || type?.isText == true
         keptBytes = isKept ? limits.memoryBytesMax(for: request, type) : 0

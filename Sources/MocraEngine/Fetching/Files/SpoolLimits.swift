@@ -70,9 +70,15 @@ struct BodyUse: Sendable {
             return false
         }
         guard !isArchived else { return true }
+        let disposition = CacheRules.value("content-disposition", response.headers)
+        let ending: String? =
+            FileName(url, type: nil, disposition: disposition).ending
+            ?? FileName(url, type: nil, disposition: nil).ending
         let format = unsafe DocumentFormat.of(
-            body: response.body.span.bytes, type: type, name: String(url.path))
-        return format != nil && format != .unsupported
+            body: response.body.span.bytes, type: type, name: "." + (ending ?? ""))
+        if let format { return format != .unsupported }
+        // Only its first bytes can tell, so it is requested again and judged by those.
+        return response.isBodySkipped && ending == nil && type?.essence == ContentType.binary
     }
 
     func reads(_ type: ContentType?, at url: WebURL, isSaved: Bool) -> Bool {
