@@ -272,8 +272,12 @@ struct SitePage: Node, SitemapReadingNode {
     /// The output for a page that a link check fetches, but does not crawl.
     @inline(never)
     private static func checkedOnly(_ response: borrowing Response) -> NodeOutput {
-        var output = NodeOutput.items([SiteItem(response, title: response.title)])
+        let file: SavedFile? = response.savedCopy ?? response.download.savedFile
+        let added = file.map { SiteFeatures.Fields(file: $0) }
+        var output = NodeOutput.items([SiteItem(response, title: response.title, features: added)])
         output.needsReview = false
+        output.fileHash = file?.hash
+        if let warning = file?.warning(for: response.url) { output.warn(warning) }
         guard response.parent == nil else { return output }
         output.warn(
             CrawlWarning(

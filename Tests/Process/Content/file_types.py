@@ -142,6 +142,18 @@ def test_linked_files_need_a_rule_that_shows_them(lab: Lab) -> None:
         assert cdn.paths == paths, (flags, cdn.paths)
 
 
+def test_a_link_check_saves_linked_files_too(lab: Lab) -> None:
+    files = {"/a.pdf": PDF, "/moved.pdf": redirect("/blob"), "/unnamed": PDF}
+    cdn = Site(lab, files | {"/blob": PDF, "/deep.pdf": PDF}, "127.0.0.2")
+    pages = {"/": links("/last", *(cdn.url + path for path in files)), "/last": links(cdn.url + "/deep.pdf")}
+    site, flags = Site(lab, pages), ["--save-type=pdf", "--check-links", "--depth=1", "--allow-empty"]
+    items, _ = crawl(lab, site, "--save=out", *flags)
+    saved = {f"{cdn.folder}/a.pdf", f"{cdn.folder}/blob.pdf"}
+    assert files_in(lab.directory / "out") == saved == {item.get("path") for item in items.values()} - {None}
+    crawl(lab, site, "--save=none", "--no-offsite-files", "--fresh", *flags)
+    assert not files_in(lab.directory / "none")
+
+
 def test_one_member_name_serves_all_files(lab: Lab) -> None:
     listed(lab, {"/a": Reply(JPEG, "image/jpeg"), "/b": Reply(PNG, "image/png")})
     assert "common extension" in run(lab, *LIST, "-o=files.tar", "--tar-member=pkl", code=2).stderr

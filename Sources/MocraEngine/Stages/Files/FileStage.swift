@@ -24,7 +24,7 @@ final class FileStage: Feature, FetchStage, SendStage, ResponseStage, VerdictSta
     func prepare(_ attempt: Attempt) -> StageResult {
         let isInScope = attempt.isInScope
         let saving =
-            attempt.rules?.savesBeyondScope == true || isInScope
+            attempt.rules?.savesBeyondScope == true || isInScope || isLinkedFile(attempt)
             ? attempt.rules?.saving(for: context.account)?.forFetch(of: attempt.page) : nil
         let mayStream = saving.flatMap { _ in
             SavedFileStage.streamingRule(
@@ -65,6 +65,17 @@ final class FileStage: Feature, FetchStage, SendStage, ResponseStage, VerdictSta
             attempt.record.isTransient = true
         }
         return verdict
+    }
+
+    /// Whether a link check has reached a file on another host that an ordinary crawl would save.
+    private func isLinkedFile(_ attempt: Attempt) -> Bool {
+        let links = context.urlRules.links
+        guard let saving = attempt.rules?.saving, saving.takesLinkedFiles,
+            attempt.entry.depth <= links.maxDepth ?? .max,
+            !links.hasInScope(attempt.url, module: attempt.module)
+        else { return false }
+        return saving.showsWantedFile(attempt.url)
+            || attempt.page.redirectChain.first.map(saving.showsWantedFile) == true
     }
 
     private func converts(_ attempt: Attempt) -> Bool {
