@@ -167,11 +167,14 @@ def shell(lab: Lab, title: str, site: Site, code: int = 0) -> None:
 
 
 def test_listed_files(lab: Lab) -> None:
-    site = Site(lab, {"/cat": Reply(b"\xff\xd8\xffcat", "image/jpeg")})
-    (lab.directory / "images.csv").write_text(f"url,caption\n{site.url}/cat,A cat\n{site.url}/dog,A dog\n")
+    drawing = Reply("<svg/>", "image/svg+xml")
+    site = Site(lab, {"/cat": Reply(b"\xff\xd8\xffcat", "image/jpeg"), "/logo": drawing})
+    rows = "".join(f"{site.url}/{name},A {name}\n" for name in ("cat", "dog", "logo"))
+    (lab.directory / "images.csv").write_text("url,caption\n" + rows)
     shell(lab, "Download millions of listed files", site)
-    cat, dog = sorted(read_items(lab.directory / "rows-00001.jsonl"), key=lambda row: row["input_line"])
+    cat, dog, logo = sorted(read_items(lab.directory / "rows-00001.jsonl"), key=lambda row: row["input_line"])
     assert dog["status"] == 404 and "key" not in dog
+    assert "image/svg+xml" in logo["message"]
     with tarfile.open(lab.directory / cat["shard"]) as shard:
         assert shard.getnames() == [cat["key"] + ".jpg", cat["key"] + ".json"]
         assert json.load(shard.extractfile(cat["key"] + ".json"))["input_columns"] == {"caption": "A cat"}
