@@ -159,7 +159,8 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
             throw ExitError(ExitError.deadLetters)
         }
         // A script retries a download that was cut off, but gains nothing from repeating a whole one.
-        throw ExitError(stream && summary.cutOff == 0 ? ExitError.deadLetters : ExitError.failed)
+        let hasFailed: Bool = stream ? summary.cutOff > 0 : summary.items == 0 || hasLosses
+        throw ExitError(hasFailed ? ExitError.failed : ExitError.deadLetters)
     }
 
     /// The fields of `--record-fields`, which no other field may be named after.

@@ -68,7 +68,7 @@ def test_a_package_replays_its_archives(lab: Lab, mode: list[str]) -> None:
     items, _ = replay(lab, "--warc=crawl.wacz", "--record-fields", *mode)
     assert titles(items) == ["a", "b", "c"] and items[0]["warc_file"] == "crawl.wacz#archive/a.warc.gz"
     (lab.directory / "cut.wacz").write_bytes(package[: package.index(b"more.wacz") - 20])
-    items, log = replay(lab, "--warc=cut.wacz", *mode, code=1)
+    items, log = replay(lab, "--warc=cut.wacz", *mode, code=1 if mode else 3)
     assert titles(items) == ["a", "b"] and "cut.wacz: the ZIP data is damaged or cut off" in log, log
     (lab.directory / "other.zip").write_bytes(zipped({"a.txt": b"a"}))
     assert "has no WARC file" in replay(lab, "--warc=other.zip", *mode, code=2)[1]
@@ -96,7 +96,7 @@ def test_every_cut_file_is_named(lab: Lab) -> None:
     (lab.directory / "all").mkdir()
     for number in range(12):
         (lab.directory / f"all/{number}.warc").write_bytes(plain(str(number)) + plain("cut")[:-20])
-    assert replay(lab, "--warc=all")[1].count("is truncated") == 12
+    assert replay(lab, "--warc=all", code=3)[1].count("is truncated") == 12
 
 
 def test_a_bomb_is_refused_by_name_and_a_large_page_is_not(lab: Lab) -> None:

@@ -157,7 +157,7 @@ def test_a_stream_has_a_row_for_every_capture(lab: Lab, layout: str) -> None:
     assert "add --stream" in replay(lab, "--warc=-", data=data, code=2)[1]
 
 
-def test_only_a_stream_fails_on_an_archive_that_is_cut_off(lab: Lab) -> None:
+def test_an_archive_that_is_cut_off_fails_a_stream_and_is_otherwise_a_loss(lab: Lab) -> None:
     first, second = capture("/a", "a"), capture("/b", "b")
     for data in [first + second[:cut] for cut in (1, 40, -1)] + [gzip.decompress(first + second)[:-100]]:
         items, log = replay(lab, "--stream", "--warc=-", data=data, code=1)
@@ -165,7 +165,7 @@ def test_only_a_stream_fails_on_an_archive_that_is_cut_off(lab: Lab) -> None:
     (lab.directory / "cut.warc.gz").write_bytes(first + second[:-9])
     (lab.directory / "whole.warc.gz").write_bytes(first)
     replay(lab, "--stream", "--warc=cut.warc.gz", code=1)
-    replay(lab, "--warc=cut.warc.gz")
+    assert titles(replay(lab, "--warc=cut.warc.gz", code=3)[0]) == ["a"]
     assert "without a record" in replay(lab, "--stream", "--warc=whole.warc.gz", "--warc=-", code=1)[1]
 
 

@@ -26,7 +26,7 @@ public struct ArchiveReplay: Sendable {
         package var dropped = 0
         /// Pages without an item, because they are marked `noindex`.
         package var noindex: Int = 0
-        /// The archives that a single pass could not read to their end.
+        /// The archives that could not be read to their end.
         package var cutOff = 0
         /// The first ten messages about missing bodies and failed pages, and those about damage and cuts.
         public var notices: [String] = []
@@ -208,7 +208,9 @@ public struct ArchiveReplay: Sendable {
             }
             try await window.writeAll()
             window.summary.noteDamage(in: answers)
-            if let truncation = answers.truncation { window.summary.notices.append(truncation.description) }
+            guard let truncation = answers.truncation else { continue }
+            window.summary.notices.append(truncation.description)
+            window.summary.cutOff += 1
         }
         return try await window.close()
     }
