@@ -78,7 +78,7 @@ struct FetchCommand: AsyncParsableCommand, BrieflyExplained {
                     guard let url = request.url.fallback(after: FetchFailure(error)) else { throw error }
                     Terminal.printError("mocra: \(Self.message(request.url, error)); trying \(url.href)")
                     request.url = url
-                    if !url.isSecure { request.headers.removeAll { Redirects.isBoundToOrigin($0.name) } }
+                    if !url.isSecure { request.headers.removeAll { $0.maySecret || $0.privacy == .bound } }
                 }
             }
         } catch let error as FetchError {

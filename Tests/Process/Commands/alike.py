@@ -266,7 +266,7 @@ def test_a_bare_domain_falls_back_to_http_without_credentials(lab: Lab) -> None:
     )
     assert json.loads(done.stdout)["pages"] == 1, done.stdout
     for command in ("scrape", "fetch"):
-        run(lab, command, "plain.test/a", *flags, *secrets, env=CLEAN)
+        run(lab, command, "plain.test/a", *flags, *secrets, "-H", "X-Session: secret", env=CLEAN)
         run(lab, command, "broken.test/a", *flags, code=1, env=CLEAN)
     with server(lab, "serve", flags) as api:
         assert api({"url": "plain.test/a", "headers": {"X-Session": "secret"}})["success"]

@@ -24,6 +24,7 @@ final class BareDomainStage: Feature, GiveUpStage {
         next.request.url = next.request.url.withRoute(page.request.url.route)
         next.redirectChain = []
         next.request.work?.traits.insert(.fallback)
+        context.headerScope.carryOver(from: page.request, to: &next)
         return .replace(next)
     }
 }
