@@ -1,6 +1,7 @@
 """A crawl with credentials follows no link that acts, and every link that reads."""
 
 import html
+from types import SimpleNamespace
 
 import pytest
 from Commands.support import FAST, Reply, Site, run, sites, write
@@ -23,6 +24,14 @@ ACTING = {
     "/index.php?topic=3;sa=lock": ("", ""),
     "/shop?add-to-cart=12": ("Buy", ""),
     "/posts/12/delete": ("", ""),
+    "/posts/12-a-title/delete": ("", ""),
+    "/orders/ORD-1234/cancel": ("", ""),
+    "/p/aB3dE9xZ/upvote": ("", ""),
+    "/entry.php?id=3&delete": ("", ""),
+    "/thread.php?lock=12": ("", ""),
+    "/account/deactivate": ("", ""),
+    "/en/cart/add/12": ("", ""),
+    "/notifications/mark-all-read": ("", ""),
     "/posts/2021/vote/up": ("", ""),
     "/remove/5f3a9c1e77": ("", ""),
     "/delete_entry.php?id=4": ("", ""),
@@ -47,6 +56,13 @@ READING = {
     "/2021/05/delete": ("Delete", ""),
     "/block/70123": ("Block 70123", ""),
     "/whats-new.php": ("News", ""),
+    "/brand-new.php": ("New", ""),
+    "/docs/16/delete.html": ("DELETE", ""),
+    "/docs/03-storage/restore": ("Restore", ""),
+    "/api/v2/publish": ("Publish", ""),
+    "/help/account/delete": ("Delete your account", ""),
+    "/account/orders": ("Orders", ""),
+    "/get?id=3&token=8f8e7d6c5b4a": ("Download the plan", ""),
     "/watch?v=12345": ("Watch", ""),
     "/search?q=delete": ("More", ""),
     "/search?q=logout&csrf_token=77b2c3d4e5": ("More", ""),
@@ -116,6 +132,33 @@ def test_skipped_links_are_explained_and_can_be_freed(lab):
     assert fetched(site) == {*READING, "/posts/1/like", "/posts/2/delete"}
     assert summary["ledger"]["filtered"] == 1
     assert "--follow-actions" in run(lab, "why", site.url + "/logout", "--state", "state").stdout
+
+
+@pytest.mark.parametrize("kind", ["site", "module"])
+def test_a_page_that_was_not_modified_leads_to_no_link_that_acts(lab, kind):
+    home = page({"/logout": ("", ""), "/x?n=1": ("", 'data-confirm="Sure?"'), "/note": ("", "")})
+    home.headers["ETag"] = '"1"'
+    paths = []
+
+    def respond(request):
+        if request.headers["If-None-Match"]:
+            paths.append("unchanged")
+            return Reply(status=304)
+        paths.append(request.path)
+        return {"/": home, "/robots.txt": Reply(status=404)}.get(request.path, page({}))
+
+    site = SimpleNamespace(url=lab.serve(respond, "127.0.9.1").base_url)
+    source = (site.url,) if kind == "site" else ("--module", module(lab, site))
+
+    def crawl(*flags):
+        paths.clear()
+        run(lab, "crawl", *source, *flags, "--changes", "--state", "state", *FAST)
+        return set(paths) - {"/robots.txt"}
+
+    assert crawl() == {"/", "/logout", "/x?n=1", "/note"}
+    assert crawl(*MEMBER) == {"/", "/note"}
+    assert crawl(*MEMBER) == {"unchanged", "/note"}
+    assert crawl(*MEMBER, "--follow-actions", "n=1") == {"/", "/x?n=1", "/note"}
 
 
 def test_a_token_on_most_links_is_no_evidence(lab):

@@ -101,7 +101,15 @@ struct HistoryOpening {
             writer: tableWriter(of: module, restoredAtMs: incarnation?.restoredAtMs ?? 0))
         let limits = [configuration.frontier.maxPages, configuration.frontier.maxBytes, options.maxTimeMs]
         pass.ordersByAge = coverage.isBehind && limits.contains { $0 != nil } && pass.revisits == nil
+        pass.actionRule = actionRule(of: module)
         return pass
+    }
+
+    private func actionRule(of module: CompiledModule) -> UInt64 {
+        let freed: [String] = configuration.frontier.followedActions
+        let isMember: Bool =
+            context.modules.firstIndex { $0 === module }.map(context.credentials.areUsed) == true
+        return isMember || !freed.isEmpty ? HistoryKeys.hash("actions \(isMember) \(freed)").low : 0
     }
 
     /// Warns about each upsert table or directory that lacks the items of earlier passes.

@@ -57,7 +57,7 @@ enum ActionWords {
 
     static let downloadWords: Set<String> = [
         "download", "downloads", "attachment", "attachments", "export", "file", "files", "media", "expires",
-        "expiry", "exp", "signature", "sig",
+        "expiry", "exp", "signature", "sig", "dl",
     ]
     static let scriptExtensions: Set<String> = [
         "", "php", "asp", "aspx", "ashx", "jsp", "jspa", "do", "action", "cgi", "pl", "py", "cfm", "html",
@@ -73,6 +73,9 @@ enum ActionWords {
         "docs", "doc", "documentation", "manual", "help", "wiki", "blog",
     ]
     static let accountFolders: Set<String> = ["account", "accounts", "user", "users", "session", "sessions"]
+
+    /// What a session has only one of, so that a verb needs no id, as in `/cart/clear`.
+    static let ownFolders: Set<String> = ["account", "myaccount", "cart", "basket", "notifications"]
 
     static func isVerb(_ word: String) -> Bool {
         certainVerbs.contains(word) || ambiguousVerbs.contains(word)
@@ -112,5 +115,15 @@ enum ActionWords {
             && (isNumber
                 || text.count >= 7 && text.contains(where: \.isNumber)
                     && text.allSatisfy { $0.isHexDigit || $0 == "-" })
+    }
+
+    /// Whether a path segment is an id of another form, such as `12-a-title`, `ORD-1234` or `aB3dE9xZ`.
+    /// Names such as `v2`, `ec2` and `3.12` are not.
+    static func isRecordName(_ text: String) -> Bool {
+        let number: Substring = text.prefix { $0.isASCII && $0.isNumber }
+        if !number.isEmpty, text.dropFirst(number.count).first == "-" { return true }
+        let digits: Int = text.count(where: \.isNumber)
+        return text.count >= 6 && !text.contains(".")
+            && (digits >= 3 || digits > 0 && text.dropFirst().contains(where: \.isUppercase))
     }
 }

@@ -77,11 +77,12 @@ struct LinkEvidence {
         }
         if target.hasActionParameter || hasVerb(target, url, label, saysVerb: saysVerb) { return .verb }
         if label?.isPlain == false { return .markup }
-        return !isAsset && hasToken(target, saysVerb: saysVerb) ? .token : nil
+        let saysDownload: Bool = !saysVerb && texts.contains { $0.first == "download" }
+        return !isAsset && !saysDownload && hasToken(target, saysVerb: saysVerb) ? .token : nil
     }
 
     private func hasVerb(_ target: LinkTarget, _ url: WebURL, _ label: Label?, saysVerb: Bool) -> Bool {
-        if target.hasVerbAfterIdentifier || target.startsDraft { return true }
+        if target.hasVerbAfterIdentifier || target.changesOwnData || target.startsDraft { return true }
         // `/tag/delete` may link to its second page.
         if let verb = target.verbBeforeIdentifier, !LinkTarget(page).segments.contains(verb) {
             let isIcon: Bool = label?.texts.allSatisfy(\.isEmpty) == true && url.query != nil

@@ -90,22 +90,32 @@ struct LinkTarget {
 
     // MARK: Verbs
 
-    /// As in `?action=trash` or `?delete_id=3`.
+    /// As in `?action=trash`, `?delete_id=3` or `?id=3&delete`.
     var hasActionParameter: Bool {
         parameters.contains { parameter in
             if parameter.namesAction { return ActionWords.isCommand(ActionWords.words(of: parameter.value)) }
-            if ["", "0", "false", "no"].contains(parameter.value) { return false }
+            if ["0", "false", "no"].contains(parameter.value) { return false }
+            if parameter.value.isEmpty {
+                return hasIdentifierParameter && ActionWords.certainVerbs.contains(parameter.name)
+            }
             return ActionWords.certainVerbs.contains(parameter.name)
-                || ["vote", "like"].contains(parameter.name)
+                || ["vote", "like", "lock"].contains(parameter.name)
                 || parameter.words.count == 2 && ["delete", "del", "remove"].contains(parameter.words[0])
                     && (parameter.words[1] == "id" || ActionWords.objects.contains(parameter.words[1]))
         }
     }
 
-    /// As in `/posts/12/delete`, but not after a date.
+    /// As in `/posts/12/delete`, but not after a date, or after the version in `/docs/16/delete.html`.
     var hasVerbAfterIdentifier: Bool {
-        segments.indices.dropFirst().contains { index in
-            guard ActionWords.isIdentifier(segments[index - 1]), verb(at: index) != nil else { return false }
+        if segments.last?.contains(".htm") == true, isInManual { return false }
+        return segments.indices.dropFirst().contains { index in
+            let previous: String = segments[index - 1]
+            let isIdentifier: Bool = ActionWords.isIdentifier(previous)
+            // A manual may number its chapters.
+            guard isIdentifier || ActionWords.isRecordName(previous) && !isInManual,
+                let verb = verb(at: index),
+                isIdentifier || ActionWords.certainVerbs.contains(verb)
+            else { return false }
             return !segments[..<index].suffix(3).indices.dropLast().contains {
                 segments[$0].count == 4 && (1990...2099).contains(Int(segments[$0]) ?? 0)
                     && segments[$0 + 1].count == 2 && (1...12).contains(Int(segments[$0 + 1]) ?? 0)
@@ -115,21 +125,38 @@ struct LinkTarget {
 
     /// The verb of `/delete/12` or `/delete.php?id=12`.
     var verbBeforeIdentifier: String? {
-        let hasIdentifier: Bool = parameters.contains {
-            ActionWords.isIdentifier($0.value) && !ActionWords.viewParameters.contains($0.name)
-                && ($0.name.hasSuffix("id") || ActionWords.objects.contains($0.name))
-        }
-        if hasIdentifier, let lastVerb { return lastVerb }
+        if hasIdentifierParameter, let lastVerb { return lastVerb }
         return segments.indices.dropLast().lazy.filter { ActionWords.isIdentifier(segments[$0 + 1]) }
             .compactMap(verb).first
     }
 
+    /// As in `/account/delete` or `/cart/add/12`.
+    var changesOwnData: Bool {
+        guard let first = segments.dropLast().prefix(2).firstIndex(where: ActionWords.ownFolders.contains),
+            // Only a language may come before it.
+            first == 0 || segments[0].prefix(while: \.isLetter).count == 2
+        else { return false }
+        let action: String = verb(at: first + 1) ?? ""
+        return ActionWords.certainVerbs.contains(action) || ["clear", "empty"].contains(action)
+            || segments[first + 1] == "add"
+    }
+
     /// As in `post-new.php`, which saves a draft before it shows its form.
     var startsDraft: Bool {
-        name.count == 2 && name[1] == "new" && segments.last?.hasSuffix(".php") == true && name[0] != "whats"
+        name.count == 2 && name[1] == "new" && ActionWords.objects.contains(name[0])
+            && segments.last?.hasSuffix(".php") == true
     }
 
     var lastVerb: String? { segments.indices.last.flatMap(verb) }
+
+    private var isInManual: Bool { segments.dropLast().contains(where: ActionWords.manualFolders.contains) }
+
+    private var hasIdentifierParameter: Bool {
+        parameters.contains {
+            ActionWords.isIdentifier($0.value) && !ActionWords.viewParameters.contains($0.name)
+                && ($0.name.hasSuffix("id") || ActionWords.objects.contains($0.name))
+        }
+    }
 
     /// The verb that a segment consists of. Hyphens make a title, such as `remove-a-user`.
     private func verb(at index: Int) -> String? {

@@ -31,6 +31,8 @@ struct HistoryPass: Sendable {
     let revisits: RevisitMachine?
     /// Whether the pages unseen for longest go first, because a limit keeps passes from reading all.
     var ordersByAge: Bool = false
+    /// A digest of the rule for links that act, which decides what a trail holds. 0 if it does not apply.
+    var actionRule: UInt64 = 0
     /// Separates the keys of accounts and modules.
     private let salt: URLFingerprint
     /// By step.
@@ -108,7 +110,7 @@ struct HistoryPass: Sendable {
     }
 
     func inputDigest(of page: PendingRequest) -> UInt64 {
-        var digest = header.definition ^ module.stepIdentities[page.nodeIndex].low
+        var digest = header.definition ^ module.stepIdentities[page.nodeIndex].low ^ actionRule
         // An input's validators are only for the URL that sent them.
         if module.isList { return digest &+ page.request.url.fingerprint.low }
         for (name, value) in page.request.meta where name != RepeatedRequest.metaKey {

@@ -74,7 +74,8 @@ extension PageTrail {
         self.init()
         self.items = items.map { ($0.key, $0.digest) }
         var listed: Set<URLFingerprint> = []
-        for request in output.listedRequests {
+        // A stored link would lose the mark that keeps it from being followed.
+        for request in output.listedRequests where request.origin != .action {
             if request.isPlain, request.isStep, !request.dontFilter, request.priority == 0,
                 request.url.route == nil
             {
