@@ -134,11 +134,10 @@ def test_skipped_links_are_explained_and_can_be_freed(lab):
     assert "--follow-actions" in run(lab, "why", site.url + "/logout", "--state", "state").stdout
 
 
-@pytest.mark.parametrize("kind", ["site", "module"])
-def test_a_page_that_was_not_modified_leads_to_no_link_that_acts(lab, kind):
-    home = page({"/logout": ("", ""), "/x?n=1": ("", 'data-confirm="Sure?"'), "/note": ("", "")})
+def recrawls(lab, kind, links):
+    """A function that runs a pass over a home page which never changes, and returns what it asked for."""
+    home, paths = page(links), []
     home.headers["ETag"] = '"1"'
-    paths = []
 
     def respond(request):
         if request.headers["If-None-Match"]:
@@ -155,10 +154,21 @@ def test_a_page_that_was_not_modified_leads_to_no_link_that_acts(lab, kind):
         run(lab, "crawl", *source, *flags, "--changes", "--state", "state", *FAST)
         return set(paths) - {"/robots.txt"}
 
-    assert crawl() == {"/", "/logout", "/x?n=1", "/note"}
+    return crawl
+
+
+@pytest.mark.parametrize("kind", ["site", "module"])
+def test_a_page_that_was_not_modified_leads_to_no_link_that_acts(lab, kind):
+    crawl = recrawls(lab, kind, {"/logout": ("", ""), "/x": ("", 'data-confirm="Sure?"'), "/note": ("", "")})
     assert crawl(*MEMBER) == {"/", "/note"}
     assert crawl(*MEMBER) == {"unchanged", "/note"}
-    assert crawl(*MEMBER, "--follow-actions", "n=1") == {"/", "/x?n=1", "/note"}
+    assert crawl(*MEMBER, "--follow-actions", "/x$") == {"/", "/x", "/note"}
+
+
+def test_a_member_repeats_no_action_that_an_anonymous_pass_has_fetched(lab):
+    crawl = recrawls(lab, "site", dict.fromkeys(("/logout", "/posts/1/delete", "/note"), ("", "")))
+    assert crawl() == {"/", "/logout", "/posts/1/delete", "/note"}
+    assert crawl(*MEMBER) == {"/", "/note"}
 
 
 def test_a_token_on_most_links_is_no_evidence(lab):

@@ -102,6 +102,7 @@ struct HistoryOpening {
         let limits = [configuration.frontier.maxPages, configuration.frontier.maxBytes, options.maxTimeMs]
         pass.ordersByAge = coverage.isBehind && limits.contains { $0 != nil } && pass.revisits == nil
         pass.actionRule = actionRule(of: module)
+        if module.listsPages { pass.actionLinks = context.actionLinks }
         return pass
     }
 

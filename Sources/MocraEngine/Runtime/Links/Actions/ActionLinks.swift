@@ -45,6 +45,17 @@ final class ActionLinks: Sendable {
         if hasActions { output = output.replacing(requests: requests, items: output.items) }
     }
 
+    /// Whether a link acts by its URL alone, for one whose page is not at hand.
+    func acts(_ url: WebURL, from page: WebURL, _ module: Int) -> Bool {
+        guard credentials.areUsed(by: module), url != page, mayGetCredentials(url, from: page, module) else {
+            return false
+        }
+        let target = LinkTarget(url)
+        let logsOut: Bool =
+            target.hasLogoutParameter || target.hasLogoutPath && !target.isAboutItsName(isLabelled: false)
+        return (logsOut || target.namesAction) && !freed.match(url)
+    }
+
     /// Whether a request only follows what a page links to. Built-in modules make no other requests.
     private func isLink(_ request: Request, of module: Int) -> Bool {
         request.isSafe

@@ -75,14 +75,13 @@ struct LinkEvidence {
         let saysVerb: Bool = texts.contains {
             $0.count <= 3 && $0.prefix(1).contains(where: ActionWords.isVerb)
         }
-        if target.hasActionParameter || hasVerb(target, url, label, saysVerb: saysVerb) { return .verb }
+        if target.namesAction || hasVerb(target, url, label, saysVerb: saysVerb) { return .verb }
         if label?.isPlain == false { return .markup }
         let saysDownload: Bool = !saysVerb && texts.contains { $0.first == "download" }
         return !isAsset && !saysDownload && hasToken(target, saysVerb: saysVerb) ? .token : nil
     }
 
     private func hasVerb(_ target: LinkTarget, _ url: WebURL, _ label: Label?, saysVerb: Bool) -> Bool {
-        if target.hasVerbAfterIdentifier || target.changesOwnData || target.startsDraft { return true }
         // `/tag/delete` may link to its second page.
         if let verb = target.verbBeforeIdentifier, !LinkTarget(page).segments.contains(verb) {
             let isIcon: Bool = label?.texts.allSatisfy(\.isEmpty) == true && url.query != nil

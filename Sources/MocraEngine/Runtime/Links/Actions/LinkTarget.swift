@@ -90,8 +90,11 @@ struct LinkTarget {
 
     // MARK: Verbs
 
+    /// Whether it has a verb that acts, whatever its link looks like.
+    var namesAction: Bool { hasActionParameter || hasVerbAfterIdentifier || changesOwnData || startsDraft }
+
     /// As in `?action=trash`, `?delete_id=3` or `?id=3&delete`.
-    var hasActionParameter: Bool {
+    private var hasActionParameter: Bool {
         parameters.contains { parameter in
             if parameter.namesAction { return ActionWords.isCommand(ActionWords.words(of: parameter.value)) }
             if ["0", "false", "no"].contains(parameter.value) { return false }
@@ -106,7 +109,7 @@ struct LinkTarget {
     }
 
     /// As in `/posts/12/delete`, but not after a date, or after the version in `/docs/16/delete.html`.
-    var hasVerbAfterIdentifier: Bool {
+    private var hasVerbAfterIdentifier: Bool {
         if segments.last?.contains(".htm") == true, isInManual { return false }
         return segments.indices.dropFirst().contains { index in
             let previous: String = segments[index - 1]
@@ -131,7 +134,7 @@ struct LinkTarget {
     }
 
     /// As in `/account/delete` or `/cart/add/12`.
-    var changesOwnData: Bool {
+    private var changesOwnData: Bool {
         guard let first = segments.dropLast().prefix(2).firstIndex(where: ActionWords.ownFolders.contains),
             // Only a language may come before it.
             first == 0 || segments[0].prefix(while: \.isLetter).count == 2
@@ -142,7 +145,7 @@ struct LinkTarget {
     }
 
     /// As in `post-new.php`, which saves a draft before it shows its form.
-    var startsDraft: Bool {
+    private var startsDraft: Bool {
         name.count == 2 && name[1] == "new" && ActionWords.objects.contains(name[0])
             && segments.last?.hasSuffix(".php") == true
     }

@@ -33,6 +33,8 @@ struct HistoryPass: Sendable {
     var ordersByAge: Bool = false
     /// A digest of the rule for links that act, which decides what a trail holds. 0 if it does not apply.
     var actionRule: UInt64 = 0
+    /// Set for a site crawl, whose history may know such links from a pass without credentials.
+    var actionLinks: ActionLinks?
     /// Separates the keys of accounts and modules.
     private let salt: URLFingerprint
     /// By step.

@@ -39,12 +39,15 @@ enum RepeatedRequest {
         }
     }
 
-    /// A page's stored request. Nil if it has none, or if the module no longer has its step.
+    /// A page's stored request. Nil if it has none, if it acts, or if the module no longer has its step.
     static func pending(
         for page: PageRow, _ pass: HistoryPass, module: Int
     ) throws(StoreError) -> (page: PendingRequest, depth: Int)? {
         guard !page.request.isEmpty, let node = pass.module.nodeIndex(NodeKey(page.step)) else { return nil }
         let row = try read(page.request, in: pass.reader.store)
+        if let parent = row.parent, pass.actionLinks?.acts(row.request.url, from: parent, module) == true {
+            return nil
+        }
         var request = row.request
         request.dontFilter = false
         request.meta[metaKey] = "\(request.url.fingerprint.low) \(page.dueAt)"
