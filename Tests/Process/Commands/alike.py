@@ -262,7 +262,7 @@ def test_a_bare_domain_falls_back_to_http_without_credentials(lab: Lab) -> None:
     ]
     module = MODULE.replace('["https://example.org/"]', '[{ from = "list.txt" }]')
     done = run(
-        lab, "crawl", "--module", write(lab, "module.toml", module), "--no-state", *flags, "--json", "-o", "a"
+        lab, "crawl", "--module", write(lab, "module.toml", module), "--no-state", *flags, "--json", "-o", "a", "--allow-empty"
     )
     assert json.loads(done.stdout)["pages"] == 1, done.stdout
     for command in ("scrape", "fetch"):
