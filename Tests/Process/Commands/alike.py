@@ -261,9 +261,8 @@ def test_a_bare_domain_falls_back_to_http_without_credentials(lab: Lab) -> None:
         "http://plain.test/listed",
     ]
     module = MODULE.replace('["https://example.org/"]', '[{ from = "list.txt" }]')
-    done = run(
-        lab, "crawl", "--module", write(lab, "module.toml", module), "--no-state", *flags, "--json", "-o", "a", "--allow-empty"
-    )
+    source = ("--module", write(lab, "module.toml", module), "--allow-empty")
+    done = run(lab, "crawl", *source, "--no-state", *flags, "--json", "-o", "a")
     assert json.loads(done.stdout)["pages"] == 1, done.stdout
     for command in ("scrape", "fetch"):
         run(lab, command, "plain.test/a", *flags, *secrets, "-H", "X-Session: secret", env=CLEAN)
