@@ -233,6 +233,18 @@ def test_a_large_pdf_gives_its_text_under_any_type(lab: Lab) -> None:
     assert site.paths.count("/b.iso") == 1
 
 
+def test_a_reservation_at_the_end_of_a_large_pdf_keeps_it_from_the_archive(lab: Lab) -> None:
+    def document(value: int) -> Reply:
+        xmp = f"<</Subtype/XML>>stream\n<tdm:reservation>{value}</tdm:reservation>\nendstream"
+        return Reply(b"%PDF-1.7\n" + b" " * 21 * MIB + xmp.encode(), "application/pdf")
+
+    pages = {"/free.pdf": document(0), "/reserved.pdf": document(1)}
+    items, _ = crawl(lab, Site(lab, pages | {"/": links(*pages)}), "--purpose=ai-train", "-o", "a.warc")
+    assert set(items) == {"/", "/free.pdf"} and "truncated" not in items["/free.pdf"]
+    archive = (lab.directory / "a.warc").read_bytes()
+    assert b"reservation>0<" in archive and b"reservation>1<" not in archive
+
+
 def test_html_and_json_are_parsed_beyond_the_default_size_unless_one_is_given(lab: Lab) -> None:
     data = Reply(json.dumps({"padding": "a" * 11 * MIB, "last": "end"}), "application/json")
     site = Site(lab, {"/": Reply(f"<!--{'a' * 11 * MIB}-->{links('/data').body}"), "/data": data})

@@ -18,7 +18,7 @@ final class BodyRules: Sendable {
     /// By module and step.
     private let steps: [[Step]]
 
-    init(_ context: FeatureContext, _ usage: UsageGate?) {
+    init(_ context: FeatureContext) {
         let configuration = context.plan.configuration
         // `TMPDIR` may be in memory, so it is the last resort.
         let archives: [String] = context.plan.sinks.compactMap { ($0 as? WARCSink)?.directory }
@@ -27,10 +27,7 @@ final class BodyRules: Sendable {
             directories: archives + (context.store == nil ? [] : [configuration.node.dataDirectory]),
             patience: context.outputs.patience, isOvertime: { context.stopCause == .maxTime },
             fail: { context.fail(.sink($0)) })
-        steps = context.modules.enumerated().map { index, module in
-            let hasPurposes = usage?.purposes[index].isEmpty == false
-            return module.nodes.map { Self.step($0, of: module, hasPurposes: hasPurposes, context.plan) }
-        }
+        steps = context.modules.map { module in module.nodes.map { Self.step($0, of: module, context.plan) } }
     }
 
     var maySpool: Bool { steps.joined().contains { $0.use.maySpool } }
@@ -52,20 +49,15 @@ final class BodyRules: Sendable {
         return BodySaver(saving, use, limits, mayStream: mayStream, host: host)
     }
 
-    private static func step(
-        _ node: ErasedNode, of module: CompiledModule, hasPurposes: Bool, _ plan: RunPlan
-    )
-        -> Step
-    {
+    private static func step(_ node: ErasedNode, of module: CompiledModule, _ plan: RunPlan) -> Step {
         var use = BodyUse()
         use.isArchived = plan.recordsResponses
         use.convertsDocuments = node.rules?.readsPDFs == true
         use.isCapped =
             plan.configuration.download.capsResponses || module.isOpenCrawl || node.bodyBytesMax != nil
             || node.rules?.hasBodyCap == true
-        // A document may state its usage preferences in its own bytes.
-        use.readsSavedBodies = node.rules?.readsSavedBodies == true || hasPurposes && use.isArchived
-        use.readsOtherBodies = module.media == .read || module.middleware != nil || hasPurposes
+        use.readsSavedBodies = node.rules?.readsSavedBodies == true
+        use.readsOtherBodies = module.media == .read || module.middleware != nil
         use.readsText = module.media != .unread
         guard !use.isCapped else { return Step(use: use) }
         let planned = min(

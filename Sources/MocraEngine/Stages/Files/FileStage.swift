@@ -10,7 +10,7 @@ final class FileStage: Feature, FetchStage, SendStage, ResponseStage, VerdictSta
     init(_ context: FeatureContext, _ usage: UsageGate?) {
         self.context = context
         self.usage = usage
-        bodies = BodyRules(context, usage)
+        bodies = BodyRules(context)
     }
 
     func addStages(to pipeline: Pipeline) {

@@ -10,11 +10,27 @@ enum DocumentReservations {
     /// Bounds the work for one document.
     private static let partsMax: Int = 16
     private static let partBytesMax: Int = 4 << 20
+    /// A spooled document is searched in steps of this size, which overlap by a whole part.
+    private static let stepBytes: Int = 16 << 20
 
-    static func statements(in body: RawSpan) -> [UsageStatement] {
-        let format = DocumentFormat.of(body: body, type: nil, name: "")
-        guard format == .pdf || format == .epub else { return [] }
-        let bytes = unsafe body.withUnsafeBytes { unsafe Array($0) }[...]
+    /// Finds none unless the start of the body is in memory.
+    static func statements(in download: borrowing Download) -> [UsageStatement] {
+        let format = download.withBody { DocumentFormat.of(body: $0, type: nil, name: "") }
+        guard let format, format == .pdf || format == .epub else { return [] }
+        guard let spool = download.spool else {
+            let bytes = download.withBody { body in unsafe body.withUnsafeBytes { unsafe Array($0) } }
+            return statements(in: bytes[...], of: format)
+        }
+        var found: [UsageStatement] = []
+        for offset in stride(from: 0, to: spool.size, by: stepBytes) {
+            // A spool that cannot be read fails its conversion and its archive too.
+            guard let bytes = try? spool.read(from: offset, bytesMax: stepBytes + partBytesMax) else { break }
+            found += statements(in: bytes[...], of: format)
+        }
+        return found
+    }
+
+    private static func statements(in bytes: Bytes, of format: DocumentFormat) -> [UsageStatement] {
         let parts = format == .pdf ? metadataStreams(inPDF: bytes) : packageDocuments(inEPUB: bytes)
         return parts.compactMap { part in
             value(of: "tdm:reservation", in: part).map {

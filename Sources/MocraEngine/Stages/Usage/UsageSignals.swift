@@ -65,7 +65,7 @@ struct OriginUsage: Sendable {
         download.forEachHeader { headers.append(HeaderField($0, $1)) }
         var preferences = preferences(for: url, headers: headers)
         preferences.add(metaStatements(in: download, url: url))
-        preferences.add(download.withBody { DocumentReservations.statements(in: $0) })
+        preferences.add(DocumentReservations.statements(in: download))
         return preferences
     }
 

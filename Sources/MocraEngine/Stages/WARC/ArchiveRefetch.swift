@@ -124,7 +124,7 @@ struct ArchiveRefetch: Sendable {
         }
         let job = RefetchClient.Job(
             page: candidate.payload, depth: candidate.depth, earlierStatus: page.status, recorder: recorder
-        ) { [bodies = BodyRules(context, usage)] subrequest, host in
+        ) { [bodies = BodyRules(context)] subrequest, host in
             bodies.setLimits(of: &subrequest.request, for: candidate.payload)
             subrequest.saver = bodies.saver(
                 for: candidate.payload, saving: nil, isInScope: false, mayStream: nil, host: host)
