@@ -32,6 +32,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     @OptionGroup(title: "Seeds and modules") var seeds: SeedOptions
     @OptionGroup(title: "Python spiders") var spiderOptions: CrawlSpiderOptions
     @OptionGroup(title: "Scope and limits") var scope: ScopeOptions
+    @OptionGroup(title: "Patterns") var patterns: PatternOptions
     @OptionGroup(title: "Output") var items: ItemOptions
     @OptionGroup(title: "Content") var contentOptions: ContentOptions
     @OptionGroup(title: "Files and link checking") var fileOptions: FileOptions
@@ -72,7 +73,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     package func run() async throws {
         Self.warnAboutRepeatedOptions(in: CommandLine.arguments)
         if storage.fresh || storage.resume.map({ CrawlState.exists($0) }) != true {
-            try scope.checkPatterns()
+            try patterns.checkPatterns()
         }
         let command = try readingJobFile()
         if try await !command.handOverJob() { try await command.crawl() }
@@ -117,7 +118,6 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         var (plan, state, goesOn) = try openState(list, held: held)
         let suffixes = try state?.chooseSuffixList(isResumed: goesOn)
         plan = plan.datingOutputs()
-        if reporting.strict { plan.isStrict = true }
         if try plan.tracksChanges() { plan.hasHistory = true }
         if plan.starts.isEmpty, plan.module == nil { throw ExitError(ExitError.wrongUse, noSeeds) }
         if !goesOn { plan.chooseLineOutputs(continuing: continued) }
@@ -258,7 +258,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         let path = state.path
         // A continuous crawl has no end, so the same command continues it.
         if try storage.resume != nil || plan.isContinuous() && earlier.isContinuous() {
-            try scope.checkPatterns(except: earlier)
+            try patterns.checkPatterns(except: earlier)
             try plan.checkResuming(earlier)
             try plan.checkResumingList(earlier)
             plan = plan.merged(over: earlier)

@@ -48,35 +48,6 @@ extension CrawlCommand {
                 valueName: "pattern"))
         var allowHost: [String] = []
         @Option(
-            parsing: .unconditionalSingleValue,
-            help: ArgumentHelp(
-                "Follow only links whose URL matches. The expression cannot contain spaces. Repeatable.",
-                valueName: "regex"))
-        var include: [String] = []
-        @Option(
-            parsing: .unconditionalSingleValue,
-            help: ArgumentHelp(
-                "Skip links whose URL matches this regular expression. Repeatable.", valueName: "regex"))
-        var exclude: [String] = []
-        @Option(
-            help: ArgumentHelp(
-                "As --include, with wildcards: * within a path segment and ** across them, as in /docs/**."
-                    + " Repeatable.", valueName: "glob"))
-        var includeGlob: [String] = []
-        @Option(
-            help: ArgumentHelp("As --exclude, with wildcards, as in *.pdf. Repeatable.", valueName: "glob"))
-        var excludeGlob: [String] = []
-        @Option(
-            help: ArgumentHelp(
-                "As --include, with one expression on each line of this file. Changes to the file apply"
-                    + " during the crawl. Repeatable.", valueName: "file"))
-        var includeFrom: [String] = []
-        @Option(
-            help: ArgumentHelp(
-                "As --exclude, with one expression on each line of this file. Changes to the file apply"
-                    + " during the crawl. Repeatable.", valueName: "file"))
-        var excludeFrom: [String] = []
-        @Option(
             help: ArgumentHelp(
                 "Remove these query parameters from links, such as sort,utm_*, or '*' for all. Seeds and"
                     + " redirect targets keep theirs. Repeatable.", valueName: "names"))

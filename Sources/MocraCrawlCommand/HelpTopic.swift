@@ -12,7 +12,8 @@ struct HelpTopic {
     private static let examples: [String: [String]] = [
         "seeds": ["--from urls.txt -o - | jq -r .title", "--from domains.csv --list -o homepages.jsonl"],
         "python": ["--spider shop.py -o products.parquet"],
-        "scope": ["https://example.org/ --include /docs/ --depth 3 --max-time 2h"],
+        "scope": ["https://example.org/ --depth 3 --max-time 2h"],
+        "patterns": ["https://example.org/ --include /docs/ --exclude-glob '*.pdf'"],
         "output": [
             "https://docs.example.org/ -o pages.csv --fields url,title -o pages.warc.gz",
             "https://shop.example.org/ --select 'price=css:.price::text'",

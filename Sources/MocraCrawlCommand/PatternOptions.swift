@@ -1,8 +1,39 @@
-// Checks the URL patterns of a command line, and translates its wildcards.
+internal import ArgumentParser
 internal import MocraEngine
 internal import MocraFastPath
 
-extension CrawlCommand.ScopeOptions {
+/// The URL patterns of a command line.
+struct PatternOptions: ParsableArguments {
+    @Option(
+        parsing: .unconditionalSingleValue,
+        help: ArgumentHelp(
+            "Follow only links whose URL matches. The expression cannot contain spaces. Repeatable.",
+            valueName: "regex"))
+    var include: [String] = []
+    @Option(
+        parsing: .unconditionalSingleValue,
+        help: ArgumentHelp(
+            "Skip links whose URL matches this regular expression. Repeatable.", valueName: "regex"))
+    var exclude: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "As --include, with wildcards: * within a path segment and ** across them, as in /docs/**."
+                + " Repeatable.", valueName: "glob"))
+    var includeGlob: [String] = []
+    @Option(
+        help: ArgumentHelp("As --exclude, with wildcards, as in *.pdf. Repeatable.", valueName: "glob"))
+    var excludeGlob: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "As --include, with one expression on each line of this file. Changes to the file apply"
+                + " during the crawl. Repeatable.", valueName: "file"))
+    var includeFrom: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "As --exclude, with one expression on each line of this file. Changes to the file apply"
+                + " during the crawl. Repeatable.", valueName: "file"))
+    var excludeFrom: [String] = []
+
     /// The regular expressions of `--include` and `--include-glob`.
     func includePatterns() throws(ExitError) -> [String] {
         include + (try Self.expressions(includeGlob, flag: "--include-glob"))

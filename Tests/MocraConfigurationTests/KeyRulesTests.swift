@@ -31,7 +31,7 @@ import Testing
                 "frontier.strategy", "frontier.canonicalize", "frontier.strip_session_ids",
                 "frontier.merge_mirrors",
                 "frontier.one_hop", "download_config.warc_bodies", "download_config.warc_languages",
-                "download_config.enable_session", "csv.escape_formulas",
+                "download_config.enable_session", "csv.escape_formulas", "crawler.allow_empty",
             ])
         let ofJobs = Self.names { $0.job != .never }
         #expect(

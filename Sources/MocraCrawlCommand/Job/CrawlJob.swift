@@ -67,7 +67,7 @@ extension CrawlPlan {
         listColumns = earlier.listColumns
         continuesArchives = earlier.continuesArchives
         hasRowIDs = earlier.hasRowIDs
-        isStrict = earlier.isStrict
+        isStrict = isStrict ?? earlier.isStrict
         spider = own.spider(over: earlier)
         cache = cache ?? earlier.cache
         if let time = earlier.changes?.time { changes?.time = time }

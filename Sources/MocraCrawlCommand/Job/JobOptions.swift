@@ -43,8 +43,8 @@ extension JobOption {
         JobOption("include", .texts(\.plan.include.words), key: "frontier.include", notWith: ["list"]),
         JobOption("exclude", .texts(\.plan.exclude.words), key: "frontier.exclude", notWith: ["list"]),
         // A job has these two as the regular expressions of the two above.
-        JobOption("include-glob", .replaces) { !$0.scope.includeGlob.isEmpty },
-        JobOption("exclude-glob", .replaces) { !$0.scope.excludeGlob.isEmpty },
+        JobOption("include-glob", .replaces) { !$0.patterns.includeGlob.isEmpty },
+        JobOption("exclude-glob", .replaces) { !$0.patterns.excludeGlob.isEmpty },
         JobOption(
             "include-from", .texts(\.plan.includeLists.orEmpty), addsTo: "frontier.include_lists",
             notWith: ["list"]),

@@ -14,11 +14,11 @@ extension CrawlCommand {
         plan.namedOutputs = items.output
         plan.outputArray.isOn = items.outputArray
         plan.followRel.orEmpty = seeds.followRel
-        plan.include.words = try scope.includePatterns()
-        plan.exclude.words = try scope.excludePatterns()
+        plan.include.words = try patterns.includePatterns()
+        plan.exclude.words = try patterns.excludePatterns()
         plan.blockLists.orEmpty = scope.blockList
-        plan.includeLists.orEmpty = scope.includeFrom
-        plan.excludeLists.orEmpty = scope.excludeFrom
+        plan.includeLists.orEmpty = patterns.includeFrom
+        plan.excludeLists.orEmpty = patterns.excludeFrom
         plan.droppedParameters.words = scope.dropParam.flatMap { $0.split(separator: ",").map(String.init) }
         plan.takesOneHop.isOn = scope.oneHop
         plan.skipsNofollow.isOn = scope.skipNofollow
@@ -49,6 +49,7 @@ extension CrawlCommand {
     func requestedPlan(_ list: StartList) throws -> CrawlPlan {
         var plan = try requestedJob().plan
         plan.takeSeeds(of: list)
+        plan.isStrict.isOn = reporting.strict
         // The crawl may resume from another directory.
         func absolute(_ path: String) -> String { URL(fileURLWithPath: path).path }
         if storage.resume != nil { plan.changeLists(absolute) }

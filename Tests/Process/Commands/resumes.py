@@ -105,7 +105,7 @@ def test_another_crawls_database_is_not_taken_for_a_renamed_one(lab):
     begin(lab, "-o=a.sqlite")
     begin(lab, "-o=b.sqlite", state="other")
     (lab.directory / "a.sqlite").unlink()
-    assert incomplete(run(lab, *FINISH, "-o=b.sqlite")) == {"a.sqlite": 7, "b.sqlite": 3}
+    assert incomplete(run(lab, *FINISH, "-o=b.sqlite", code=3)) == {"a.sqlite": 7, "b.sqlite": 3}
 
 
 def test_a_resume_refuses_an_emptied_database(lab):
@@ -149,7 +149,7 @@ def test_a_parquet_file_that_a_killed_resume_has_added_is_continued(lab):
     process.kill()
     process.wait()
     release.set()
-    run(lab, *FINISH)
+    run(lab, *FINISH, code=3)
     assert len(urls_in(lab.directory / "b.parquet")) == 3 + 7
 
 
