@@ -75,7 +75,7 @@ struct DeclaredDefinition: Sendable {
             name: name, version: version, options: options, headers: overrides.headers,
             declaredHeaders: declaredHeaders,
             declaresSecrets: !declaredHeaders.secret.isEmpty
-                || nodes.contains { $0.rendering?.hasSecret == true },
+                || nodes.contains(where: \.sendsSecret),
             cookies: overrides.cookies ?? [], login: login,
             workflow: DeclaredFiles.addingStep(to: DeclaredGraph.workflow(nodes), for: nodes),
             taskRules: TaskRules(nodes, seeds: seeds, stepURLs: stepURLs, listsHosts: !hosts.isEmpty))
@@ -155,5 +155,15 @@ extension DeclaredModule {
         var urls: [WebURL] = []
         try nodes.first?.starts?.forEach { urls.append($0) }
         return urls.isEmpty ? nodes.prefix(1).compactMap(\.request.knownURL) : urls
+    }
+}
+
+extension DeclaredNode {
+    /// Whether a body, a form or an action of the browser has a password or a value of the machine.
+    fileprivate var sendsSecret: Bool {
+        rendering?.hasSecret == true || request.hasPassword || request.body?.hasLocalValue == true
+            || submissions.contains {
+                $0.form.values.contains { $0.value.hasLocalValue || LoginForm.isPasswordName($0.name) }
+            }
     }
 }

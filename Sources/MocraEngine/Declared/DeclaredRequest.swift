@@ -46,7 +46,7 @@ struct DeclaredRequest: Sendable {
         let unbound = query + headers.filter { !$0.value.hasSecret && HeaderPrivacy(of: $0.name) != .bound }
         if unbound.contains(where: \.value.hasLocalValue) { return true }
         guard let body, !body.hasSecret else { return false }
-        return body.templates.contains(where: \.hasLocalValue)
+        return body.hasLocalValue
     }
 
     /// Builds a request for `link`, or for `url` if that is nil.
@@ -103,6 +103,7 @@ struct DeclaredRequest: Sendable {
 
 extension DeclaredRequest.Body {
     var hasSecret: Bool { templates.contains(where: \.hasSecret) }
+    var hasLocalValue: Bool { templates.contains(where: \.hasLocalValue) }
     var needsInput: Bool { templates.contains { !$0.inputs.isEmpty } }
 
     fileprivate var templates: [DeclaredTemplate] {

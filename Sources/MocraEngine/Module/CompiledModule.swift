@@ -119,7 +119,7 @@ package final class CompiledModule: Sendable {
     var places: ModuleLimiter? { binding.places }
     let headers: [HeaderField]
     let declaredHeaders: DeclaredHeaders
-    /// Whether its file has a secret in a header, or in an action of the browser.
+    /// Whether its file has a secret in a header, a body or an action of the browser.
     let declaresSecrets: Bool
     /// Nil uses the configuration.
     let usesSession: Bool?

@@ -20,6 +20,8 @@ ACTING = {
     "/post.php?post=7&action=trash": ("Bin", ""),
     "/comment.php?c=3&action=approvecomment": ("", ""),
     "/wp-admin/post-new.php": ("Post", ""),
+    "/logout/all": ("Everywhere", ""),
+    "/posts/12/force-delete": ("", ""),
     "/doku.php?id=start&do=edit": ("", ""),
     "/index.php?topic=3;sa=lock": ("", ""),
     "/shop?add-to-cart=12": ("Buy", ""),

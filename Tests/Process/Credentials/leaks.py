@@ -87,6 +87,7 @@ class Scene:
     def module(self):
         step = {"key": "page", "follow": ["css:a"], "fields": {"title": {"css": "h1::text"}}}
         search = {"url": self.url + "/search", "json": {"client": "{{secret.body}}"}}
+        count = {"url": self.url + "/count", "json": {"client": "{{env.SITE_TOKEN}}"}}
         return {
             "name": "members",
             "start": [self.url + "/"],
@@ -100,8 +101,8 @@ class Scene:
                 "url": self.url + "/login",
                 "values": {"user": "ann", "password": "{{secret.password}}"},
             },
-            "nodes": [step, {"key": "search", "request": search, "fields": step["fields"]}],
-            "edges": [{"from": "page", "to": "search"}],
+            "nodes": [step, {"key": "search", "request": search}, {"key": "count", "request": count}],
+            "edges": [{"from": "page", "to": "search"}, {"from": "page", "to": "count"}],
         }
 
     def check(self, *ways):

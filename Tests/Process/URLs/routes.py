@@ -145,7 +145,7 @@ def test_media_are_counted_and_the_remedy_archives_them(lab):
         ("unsafe-url, unknown", "<img", [], "{0}/?q=1", "{0}/?q=1"),
         ("unsafe-url", "<meta name=Referrer content=same-origin><img", [], "{0}/?q=1", None),
         (None, "<img referrerpolicy=no-referrer", [], None, None),
-        (None, "<img", ["--header", "Referer: http://mine.test/"], "http://mine.test/", None),
+        (None, "<img", ["--header", "Referer: http://mine.test/"], "http://mine.test/", "http://mine.test/"),
     ],
 )
 def test_an_asset_has_the_referrer_of_its_policy(lab, header, markup, flags, own, foreign):

@@ -161,7 +161,10 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
     {
         var (page, request) = (page, request)
         if let masking {
-            masking.mask(&request, isSecret: source?.request.hasSecretBody == true)
+            let isSecret: Bool? = source.map {
+                $0.request.hasSecretBody || modules[$0.moduleIndex].declaresSecrets && !request.body.isEmpty
+            }
+            masking.mask(&request, isSecret: isSecret == true)
             masking.mask(responseHead: &page.responseHead)
         }
         page.url = request.url.href

@@ -66,7 +66,7 @@ struct LinkTarget {
             return true
         }
         // A token may follow, as in `/logout/5f3a9c1e`.
-        let folder: String? = ActionWords.isIdentifier(last) ? segments.dropLast().last : nil
+        let folder: String? = ActionWords.isIdentifier(last) || last == "all" ? segments.dropLast().last : nil
         return ActionWords.logouts.contains(
             folder.map { ActionWords.words(of: $0).joined() } ?? name.joined())
     }
@@ -168,6 +168,11 @@ struct LinkTarget {
         let words: [String] = isLast ? name : ActionWords.words(of: segments[index])
         if ActionWords.isVerb(words.joined()), !segments[index].contains(where: \.isNumber) {
             return words.joined()
+        }
+        if words.count == 2, ["force", "soft", "hard", "confirm", "do"].contains(words[0]),
+            ActionWords.certainVerbs.contains(words[1])
+        {
+            return words[1]
         }
         let isScript: Bool = isLast && hasExtension && !segments[index].contains(".htm")
         guard (2...3).contains(words.count), isScript || words.count == 2 && !segments[index].contains("-")
