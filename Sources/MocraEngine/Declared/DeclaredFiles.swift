@@ -70,6 +70,12 @@ struct DeclaredFiles: Sendable {
         try advance(writer.bytes, page: page.href, step: step, &output)
     }
 
+    /// Whether a link is to a file, so that an HTML page at its final URL is a sign-in form or an error.
+    static func expectsFile(_ link: WebURL, at url: WebURL) -> Bool {
+        FileName(link, type: nil, disposition: nil).impliedType?.isHTML != true
+            || StandIn.isSuggested(byRedirectOf: link, to: url)
+    }
+
     /// The workflow with this step, if any of its nodes needs it.
     static func addingStep(to workflow: Workflow, for nodes: [DeclaredNode]) -> Workflow {
         guard let files = nodes.lazy.compactMap(\.files).first else { return workflow }
@@ -86,7 +92,8 @@ struct DeclaredFiles: Sendable {
             let folder = AccountFolder(of: context.account, in: saving)
             // An image may be declared as HTML, so the fetch has the last word.
             if response.isHTML, 200..<300 ~= response.status, response.download.savedFile == nil,
-                FileSaving.expectsFile(response.redirectChain.first ?? response.url, at: response.url)
+                Self.expectsFile(response.redirectChain.first ?? response.url, at: response.url),
+                !FileSaving.namesPage(response.header("content-disposition"), at: response.url)
             {
                 let failure = FetchFailure(
                     kind: .decode, message: "the link led to the HTML page \(response.url.href)",

@@ -88,18 +88,34 @@ def test_a_saving_list_explains_each_missing_file(lab: Lab) -> None:
 
 def test_a_modules_file_that_leads_to_a_page_has_an_error(lab: Lab) -> None:
     files = {"/a.pdf": redirect("/login"), "/b.pdf": Reply("<p>Gone"), "/get": redirect("/login")}
-    files |= {"/terms.html": redirect("/terms"), "/terms": Reply("<p>Terms"), "/photo": Reply(JPEG)}
-    site = Site(lab, files | {"/": links(*files), "/login": Reply("<p>Sign in")})
+    files |= {"/report.html": redirect("/login?next=/report.html"), "/download": Reply("<p>Sign in")}
+    offered = Reply("<p>Sales", headers={"Content-Disposition": "attachment; filename=sales.html"})
+    files |= {"/terms.html": redirect("/terms"), "/notes.html": Reply("<p>Notes"), "/photo": Reply(JPEG)}
+    files |= {"/export": offered}
+    targets = dict.fromkeys(["/login", "/login?next=/report.html"], Reply("<p>Sign in"))
+    site = Site(lab, files | targets | {"/": links(*files), "/terms": Reply("<p>Terms")})
     (lab.directory / "module.toml").write_text(
         f'[[modules]]\nname = "m"\nstart = ["{site.url}/"]\n[[modules.nodes]]\nkey = "page"\n'
         'fields = { files = { css = "a", type = "list", of = "file" } }\n'
     )
     (item,) = map(json.loads, run(lab, "crawl", "--module=module.toml", *FAST).stdout.splitlines())
     assert [("error" in file, "path" in file) for file in item["files"]] == [
-        *[(True, False)] * 3,
-        *[(False, True)] * 3,
+        *[(True, False)] * 5,
+        *[(False, True)] * 4,
     ], item
-    assert not any("login" in name or "b.pdf" in name for name in files_in(lab.directory / "files"))
+    assert files_in(lab.directory / "files") == {file["path"] for file in item["files"][5:]}
+
+
+def test_a_linked_file_that_is_a_page_has_an_error(lab: Lab) -> None:
+    files = {"/a.pdf": PDF, "/soft.pdf": Reply("<p>Gone"), "/moved.pdf": redirect("/b.pdf")}
+    cdn = Site(lab, files | {"/b.pdf": Reply("<p>Sign in")}, "127.0.0.2")
+    site = Site(lab, {"/": links("/about", *(cdn.url + path for path in files)), "/about": Reply("<p>Us")})
+    items, summary = crawl(lab, site, "--save=out", "--save-type=pdf")
+    failed = {item["url"]: item["message"] for item in items.values() if "error" in item}
+    assert failed.keys() == {cdn.url + "/soft.pdf", cdn.url + "/b.pdf"}, items
+    assert all("HTML page" in message for message in failed.values())
+    assert warnings(summary) == {"file_failed": 2}
+    assert files_in(lab.directory / "out") == {f"{cdn.folder}/a.pdf"}
 
 
 @pytest.mark.parametrize("state", ["--no-state", "--state=state"])

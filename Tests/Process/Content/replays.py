@@ -85,6 +85,16 @@ def test_a_chain_of_revisits_leads_to_its_own_payload(lab: Lab) -> None:
     assert "unreadable responses: 2" in log
 
 
+@pytest.mark.parametrize("mode", [[], ["--stream"]])
+def test_a_replay_reports_selectors_that_match_nothing(lab: Lab, mode: list[str]) -> None:
+    (lab.directory / "a.warc.gz").write_bytes(record("response", "/a", page("ants")))
+    flags = "--warc=a.warc.gz", "--select=price=css:.price", *mode
+    items, log = replay(lab, *flags, code=3)
+    assert titles(items) == ["ants"] and "no_items" in log
+    _, log = replay(lab, *flags, "--select=name=css:title")
+    assert "--select price" in log and "--select name" not in log and "no_items" not in log
+
+
 def two_passes(lab: Lab, pause: float = 0) -> tuple[Site, dict[str, bytes]]:
     """`/` and `/index.html` are equal, and every page of the second pass is a 304."""
     pages = {f"/{n}": article(f"topic {n}") for n in range(5)}

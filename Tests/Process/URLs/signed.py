@@ -220,3 +220,19 @@ def test_a_link_check_renews_an_expired_target_and_reports_a_forbidden_one(lab):
     assert "1 broken, 0 unverified" in done.stdout + done.stderr and f"{site.urls[5]}: " in done.stdout
     assert site.asked[1] == 2
     assert [row["url"] for row in read_items(lab.directory / "rows.jsonl")].count(site.urls[1]) <= 1
+
+
+@pytest.mark.parametrize(("flags", "unverified"), [([], 1), (["--accept-status", "403"], 0)])
+def test_a_link_check_cannot_verify_a_target_without_renewals_left(lab, flags, unverified):
+    seen = set()
+
+    def serve(_, serial):
+        is_first = serial not in seen
+        seen.add(serial)
+        return Reply("half", length=100) if is_first else Reply(status=403)
+
+    site = Downloads(lab, serve)
+    site.urls = site.urls[:1]
+    done = run(lab, "crawl", site.url, "--check-links", *OUTPUT, *flags)
+    assert f"0 broken, {unverified} unverified" in done.stdout + done.stderr
+    assert ("may have expired" in done.stdout) == bool(unverified)

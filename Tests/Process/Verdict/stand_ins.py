@@ -122,6 +122,17 @@ def test_each_page_that_redirects_to_one_stand_in_is_lost(lab, target, lost):
     assert warnings(crawl(lab, site, code=3 if lost else 0)[1]).get("pages_lost") == lost
 
 
+@pytest.mark.parametrize(
+    ("target", "lost"), [("/consent?return={}", 4), ("/wiki/Consent", None), ("/login?next={}", None)]
+)
+def test_pages_that_redirect_to_a_consent_wall_beyond_the_scope_are_lost(lab, target, lost):
+    other = Site(lab, {}, "127.0.0.2")
+    pages = {f"/news/{n}": redirect(other.url + target.format(f"/news/{n}")) for n in range(4)}
+    items, summary = crawl(lab, Site(lab, pages | {"/": links(*pages)}), code=3 if lost else 0)
+    assert warnings(summary).get("pages_lost") == lost and not other.paths
+    assert {items[path].get("error") for path in pages} == {"stand_in" if lost else None}
+
+
 def test_an_anonymous_crawls_redirects_to_a_login_are_errors_but_no_loss(lab):
     paths = [f"/members/{n}" for n in range(4)]
     pages = {path: redirect(f"/login?next={path}") for path in paths}

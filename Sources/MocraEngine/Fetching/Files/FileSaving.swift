@@ -49,26 +49,26 @@ package struct FileSaving: Sendable {
 
     package init(directory: String) { self.directory = directory }
 
-    var mayTakePages: Bool { savesAll && !expectsFile || takesPages }
+    /// Whether an HTML page with this `Content-Disposition` may be saved.
+    func mayTakePage(at url: WebURL, disposition: @autoclosure () -> String?) -> Bool {
+        takesPages || savesAll && (!expectsFile || Self.namesPage(disposition(), at: url))
+    }
 
     /// The rules of kind `saveType` that it counts.
     var typeRules: [String] { savesAll ? [] : types?.names ?? ["*"] }
 
     /// The rules for one fetch. They remember its choice, because a saved body's first bytes are not kept.
-    func forFetch(of page: PendingRequest) -> FileSaving {
+    func forFetch(expectingFile: @autoclosure () -> Bool) -> FileSaving {
         var saving = self
         saving.streamed = CallbackSlot()
-        if savesAll {
-            saving.expectsFile = Self.expectsFile(
-                page.redirectChain.first ?? page.request.url, at: page.request.url)
-        }
+        saving.expectsFile = savesAll && expectingFile()
         return saving
     }
 
-    /// Whether a link is to a file, so that an HTML page at its final URL is a sign-in form or an error.
-    static func expectsFile(_ link: WebURL, at url: WebURL) -> Bool {
-        if let type = FileName(link, type: nil, disposition: nil).impliedType { return !type.isHTML }
-        return link.path.split(separator: "/").last != url.path.split(separator: "/").last
+    /// Whether a `Content-Disposition` offers the response as an HTML file.
+    static func namesPage(_ disposition: String?, at url: WebURL) -> Bool {
+        disposition?.lowercased().contains("filename") == true
+            && FileName(url, type: nil, disposition: disposition).impliedType?.isHTML == true
     }
 
     static func type(
@@ -109,7 +109,7 @@ package struct FileSaving: Sendable {
         let disposition = header("content-disposition")
         let (type, isIdentified) = Self.type(
             declaredAs: header("content-type"), head: head, of: url, disposition: disposition)
-        guard type?.isHTML != true || mayTakePages else { return nil }
+        guard type?.isHTML != true || mayTakePage(at: url, disposition: disposition) else { return nil }
         let name = FileName(url, type: type, disposition: disposition)
         let hasType = types?.contains(type, name: name, isIdentified: isIdentified) ?? (type?.isHTML != true)
         let pattern = hasType ? patterns.first { $0.firstMatch(in: url.href) != nil } : nil

@@ -127,7 +127,7 @@ private struct ListPage: Node {
         _ output: inout NodeOutput
     ) {
         let link: WebURL = response.redirectChain.first ?? response.url
-        let namesFile: Bool = FileSaving.expectsFile(link, at: link)
+        let namesFile: Bool = FileName(link, type: nil, disposition: nil).impliedType?.isHTML == false
         let readsPages: Bool = !fields.isEmpty || features?.content != nil
         guard found.failure == nil, !response.isHTML || namesFile || !readsPages else { return }
         let failure = saving.failure(toSave: response)

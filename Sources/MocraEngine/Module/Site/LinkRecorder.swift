@@ -54,7 +54,9 @@ package struct LinkRecorder: Sendable {
         if BotChallenge.isShown(by: response) {
             result = .failed(.blocked, message: "a bot challenge with status \(response.status)")
         } else if let failure = response.failure {
-            result = .failed(failure.kind, message: failure.message)
+            result =
+                failure == .unrenewed(status: response.status)
+                ? .unrenewed(status: response.status) : .failed(failure.kind, message: failure.message)
         } else if let target = response.redirectTarget {
             result = .redirect(to: target.href)
         } else if response.isSuccess, response.isHTML {
@@ -117,6 +119,8 @@ enum LinkResult: Sendable {
     /// Any other response.
     case status(Int)
     case failed(ErrorKind, message: String)
+    /// The refusal of a signed URL that may have expired.
+    case unrenewed(status: Int)
 
     static func hash(_ anchor: String) -> UInt64 { URLFingerprint(Array(anchor.utf8).span).low }
 
@@ -136,6 +140,9 @@ enum LinkResult: Sendable {
             writer.byte(5)
             writer.text(kind.rawValue)
             writer.text(message)
+        case .unrenewed(let status):
+            writer.byte(6)
+            writer.number(status)
         }
         return writer.bytes
     }
@@ -151,6 +158,7 @@ enum LinkResult: Sendable {
         case 4: self = .status(try reader.count())
         case 5:
             self = .failed(ErrorKind(rawValue: try reader.text()) ?? .internal, message: try reader.text())
+        case 6: self = .unrenewed(status: try reader.count())
         default: throw RowError(reason: "an unknown link result", offset: 0)
         }
     }

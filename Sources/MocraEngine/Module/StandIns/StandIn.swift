@@ -56,6 +56,21 @@ enum StandIn: Sendable {
                 : "answer it in a browser, and pass its cookies with --cookie-file")
     }
 
+    /// Whether a redirect's URLs alone show that it leads to a login or a consent form.
+    static func isSuggested(byRedirectOf source: WebURL, to url: WebURL) -> Bool {
+        guard source.path != url.path || source.isElsewhere(url) else { return false }
+        return LoginForm.isLoginURL(url) && !LoginForm.isLoginURL(source)
+            || isConsentService(url, for: source)
+    }
+
+    /// Whether a redirect's URLs alone show that it leads to a consent form, and not to a page about consent.
+    static func isConsentService(_ url: WebURL, for source: WebURL) -> Bool {
+        guard namesConsent(url), !namesConsent(source) else { return false }
+        let isOwnHost: Bool =
+            consentWords.contains(String(url.host.prefix { $0 != "." })) && url.host != url.registrableDomain
+        return isOwnHost || leadsBack(url, to: source)
+    }
+
     private static func isConsentWall(_ response: borrowing Response, _ opening: PageOpening) -> Bool {
         var textBytesMax: Int = consentBytesMax
         if let source = response.redirectChain.first,

@@ -33,6 +33,9 @@ struct LinkJudge {
             case .page(let anchors, let isComplete): verdict = .page(anchors: anchors, isComplete: isComplete)
             case .status(let status): verdict = self.verdict(status: status)
             case .failed(let kind, let message): verdict = Self.verdict(kind, message: message)
+            case .unrenewed(let status):
+                let reason: String = "status \(status) for a signed URL that may have expired"
+                verdict = accepted.contains(status) ? .fine : .problem(isBroken: false, reason: reason)
             case nil: verdict = try verdictFromHistory(url)
             }
             guard url != link, case .problem(let isBroken, let reason) = verdict else { return verdict }

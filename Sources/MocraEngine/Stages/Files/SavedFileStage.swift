@@ -28,7 +28,9 @@ final class SavedFileStage: Feature {
 
         func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
             guard let saving = attempt.saver?.saving,
-                !response.isHTML || saving.mayTakePages || response.download.savedFile != nil,
+                !response.isHTML || response.download.savedFile != nil
+                    || saving.mayTakePage(
+                        at: response.url, disposition: response.header("content-disposition")),
                 let choice = saving.choice(for: response)
             else { return .next }
             attempt.ruleCounts += saving.counts(of: choice, at: response.url)
@@ -52,16 +54,46 @@ final class SavedFileStage: Feature {
         }
     }
 
+    /// Fails a link beyond the scope that was followed for its file, and has led to a page.
+    private final class LinkedFile: ResponseStage {
+        private let context: FeatureContext
+
+        init?(_ context: FeatureContext) {
+            let links = context.urlRules.links
+            guard links.linkedFiles != nil, !links.takesOneHop else { return nil }
+            self.context = context
+        }
+
+        func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+            guard attempt.decision == .parse, attempt.page.nodeIndex == 0, !attempt.page.isStart,
+                !context.urlRules.links.hasInScope(attempt.url, module: attempt.module),
+                context.modules[attempt.module].isSiteCrawl, response.isHTML,
+                let saving = attempt.saver?.saving, saving.choice(for: response) == nil
+            else { return .next }
+            return .wait
+        }
+
+        func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
+            guard let failure = attempt.saver?.saving?.failure(toSave: response) else { return nil }
+            attempt.fail(&response, with: failure)
+            attempt.gaps.add(.fileFailed((attempt.page.redirectChain.first ?? attempt.url).href, failure))
+            return nil
+        }
+    }
+
     private let usage: UsageGate?
+    private let context: FeatureContext
 
     init?(_ context: FeatureContext, _ usage: UsageGate?) {
         guard context.hasStep(where: { $0.saving != nil }) else { return nil }
         self.usage = usage
+        self.context = context
     }
 
     func addStages(to pipeline: Pipeline) {
         pipeline.decision.append(Decision())
         pipeline.document.append(Document(usage))
+        if let linkedFile = LinkedFile(context) { pipeline.document.append(linkedFile) }
     }
 
     /// Adds to the gate's rule that a file with such a directive must not stream to its place.

@@ -16,12 +16,7 @@ final class RenewalStage: FetchStage, ResponseStage {
             else {
                 return .next
             }
-            let message =
-                "the server returned status \(response.status) for a signed URL that may have expired; use"
-                + " --retry-failed to ask for a new one"
-            attempt.decision = .fail(
-                FetchFailure(kind: .http4xx, message: message, isRetryable: false), isDeadLetter: isDeadLetter
-            )
+            attempt.decision = .fail(.unrenewed(status: response.status), isDeadLetter: isDeadLetter)
             attempt.record.isTransient = true
             return .next
         }
@@ -86,8 +81,7 @@ final class RenewalStage: FetchStage, ResponseStage {
         {
         case .unneeded: return .next
         case .exhausted:
-            // A link check reports the status, which the user may accept.
-            if !module.checksLinks { decision.exhausted[attempt.id] = true }
+            decision.exhausted[attempt.id] = true
             return .next
         case .ask(let spent):
             if let transfer { keep(transfer, of: source, attempt) }
@@ -115,5 +109,15 @@ final class RenewalStage: FetchStage, ResponseStage {
             Interrupted(
                 module: attempt.module, source: source.row.request.url, transfer: transfer,
                 expiresAt: LoopInstant.now().advanced(byMs: Self.interruptedMs)))
+    }
+}
+
+extension FetchFailure {
+    /// The refusal of a signed URL that gets no further renewal.
+    static func unrenewed(status: Int) -> FetchFailure {
+        let message: String =
+            "the server returned status \(status) for a signed URL that may have expired; use"
+            + " --retry-failed to ask for a new one"
+        return FetchFailure(kind: .http4xx, message: message, isRetryable: false)
     }
 }

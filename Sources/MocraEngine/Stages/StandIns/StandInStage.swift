@@ -24,17 +24,41 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
         }
     }
 
+    /// Recognizes a consent wall beyond a site crawl's scope by its URL, since it is never fetched.
+    private final class Departures: ResponseStage {
+        private let stage: StandInStage
+
+        init(_ stage: StandInStage) { self.stage = stage }
+
+        func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+            // A seed's redirect may extend the scope.
+            guard case .redirect(let target) = attempt.decision, !attempt.page.isStart,
+                attempt.page.nodeIndex == 0, stage.modules[attempt.module].isSiteCrawl,
+                stage.isWatched(attempt), case let links = stage.context.urlRules.links, !links.takesOneHop,
+                !links.hasInScope(target, module: attempt.module),
+                links.linkedFiles?.showsWantedFile(target) != true,
+                StandIn.isConsentService(target, for: attempt.url)
+            else { return .next }
+            attempt.standIn = .consentWall
+            attempt.decision = .fail(StandIn.consentWall.failure, isDeadLetter: false)
+            return .next
+        }
+    }
+
+    private let context: FeatureContext
     private let modules: [CompiledModule]
     /// By module. A link check reports bot checks as unverified links.
     private let checksLinks: [Bool]
 
     init(_ context: FeatureContext) {
+        self.context = context
         modules = context.modules
         checksLinks = modules.map { !$0.nodes.isEmpty && $0.checksLinks }
     }
 
     func addStages(to pipeline: Pipeline) {
         pipeline.decision.append(Refusals(self))
+        pipeline.decision.append(Departures(self))
         pipeline.document.append(self)
         // The other stages review the links that it adds.
         pipeline.output.insert(self, at: 0)
@@ -61,10 +85,7 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
 
     func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
         guard let failure = attempt.standIn?.failure else { return nil }
-        attempt.decision = .fail(failure, isDeadLetter: false)
-        attempt.record = FetchRecord(failure, of: attempt.record)
-        response.failure = failure
-        attempt.services.count { $0.count(failure.kind) }
+        attempt.fail(&response, with: failure)
         if attempt.page.isStart, !modules[attempt.module].isList {
             attempt.services.count { $0.alert(attempt.url, failure.kind, failure.message) }
         }
@@ -106,5 +127,15 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
     /// Whether a step submits a form, or requests a page again.
     private static func answers(_ output: NodeOutput) -> Bool {
         output.listedRequests.contains { !$0.isSafe || $0.dontFilter }
+    }
+}
+
+extension Attempt {
+    /// Turns a page into a failure in the document phase, when its response has been counted already.
+    func fail(_ response: inout Response, with failure: FetchFailure) {
+        decision = .fail(failure, isDeadLetter: false)
+        record = FetchRecord(failure, of: record)
+        response.failure = failure
+        services.count { $0.count(failure.kind) }
     }
 }

@@ -75,6 +75,7 @@ public struct ArchiveReplay: Sendable {
 
         let pagesMax: Int
         let sinks: [any Sink]
+        let selectors: SelectorWatch = SelectorWatch(RunMarks([]) { _ in })
         var summary: Summary = Summary()
         var pages: Deque<(task: Page, bytes: Int)> = Deque()
         var bytes: Int = 0
@@ -102,6 +103,12 @@ public struct ArchiveReplay: Sendable {
                     (sink as? any FileSink)?.files.setComplete(true)
                 }
                 try await sink.close()
+            }
+            var summary: Summary = summary
+            let unmatched: [CrawlWarning] = selectors.warnings()
+            summary.warningTable.add(contentsOf: unmatched)
+            if selectors.hasMatch == false {
+                summary.warningTable.add(.nothingSelected(example: unmatched.first?.example ?? ""))
             }
             return summary
         }
@@ -200,9 +207,9 @@ public struct ArchiveReplay: Sendable {
                     window.summary.warningTable.add(.replaySkipped(answer.record.url, module: other))
                     continue
                 }
-                let page = Window.Page {
+                let page = Window.Page { [selectors = window.selectors] in
                     try await replay(
-                        answer, in: source, ArchivedResponse(answer.record, originals: originals))
+                        answer, in: source, ArchivedResponse(answer.record, originals: originals), selectors)
                 }
                 try await window.add(page, bytes: answer.record.blockBytes)
             }
@@ -251,8 +258,9 @@ public struct ArchiveReplay: Sendable {
                 window.summary.warningTable.add(.revisitUnresolved(answer.record.url))
                 continue
             }
-            let page = Window.Page {
-                try await replay(answer, in: source, ArchivedResponse(answer.record, payload: payload))
+            let page = Window.Page { [selectors = window.selectors] in
+                try await replay(
+                    answer, in: source, ArchivedResponse(answer.record, payload: payload), selectors)
             }
             try await window.add(page, bytes: payload.blockBytes)
         }
@@ -336,7 +344,8 @@ public struct ArchiveReplay: Sendable {
     // MARK: One page
 
     private func replay(
-        _ answer: ArchivedAnswers.Answer, in source: ArchiveSource, _ stored: ArchivedResponse
+        _ answer: ArchivedAnswers.Answer, in source: ArchiveSource, _ stored: ArchivedResponse,
+        _ selectors: SelectorWatch
     )
         async throws -> (items: ItemBatch, summary: Summary)
     {
@@ -347,7 +356,7 @@ public struct ArchiveReplay: Sendable {
             guard !purposes.isEmpty,
                 let reason = OriginUsage().preferences(for: url, Download(response)).reason(against: purposes)
             else {
-                let items = try await items(of: answer, url, response, &summary)
+                let items = try await items(of: answer, url, response, selectors, &summary)
                 return (namesRecords ? RecordFields(of: answer, in: source).added(to: items) : items, summary)
             }
             summary.warningTable.add(
@@ -363,7 +372,8 @@ public struct ArchiveReplay: Sendable {
 
     /// Passes an archived response to its step, and returns the items.
     private func items(
-        of answer: ArchivedAnswers.Answer, _ url: WebURL, _ stored: OwnedAnswer, _ summary: inout Summary
+        of answer: ArchivedAnswers.Answer, _ url: WebURL, _ stored: OwnedAnswer, _ selectors: SelectorWatch,
+        _ summary: inout Summary
     ) async throws(OutputFailure) -> ItemBatch {
         let facts = answer.facts ?? ArchivedFacts()
         var turn: ArchivedFacts.Turn = answer.facts?.turn ?? (200..<300 ~= stored.status ? .parse : .status)
@@ -395,7 +405,8 @@ public struct ArchiveReplay: Sendable {
         }
         let context = ParseContext(
             run: run, module: module.name, node: node.key, depth: facts.depth, parent: pending.parent,
-            redirectChain: pending.redirectChain, at: fetchedAt, fetchMs: facts.fetchMs, moduleCache: cache)
+            redirectChain: pending.redirectChain, at: fetchedAt, fetchMs: facts.fetchMs, moduleCache: cache,
+            selectorWatch: module.listsPages ? selectors : nil)
         summary.pages += 1
         do {
             let output =
@@ -426,6 +437,13 @@ public struct ArchiveReplay: Sendable {
 }
 
 extension CrawlWarning {
+    fileprivate static func nothingSelected(example: String) -> CrawlWarning {
+        CrawlWarning(
+            "no_items", example: example,
+            cause: "no selector matched on any page, so the rows lack all their fields",
+            remedy: "try the selectors with mocra shell")
+    }
+
     fileprivate static func revisitUnresolved(_ url: String?) -> CrawlWarning {
         CrawlWarning("revisit_unresolved", example: HumanText.printable(url ?? ""))
     }
