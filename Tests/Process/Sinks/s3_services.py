@@ -86,7 +86,10 @@ def test_files_that_are_already_nested_keep_their_keys(lab: Lab) -> None:
 
 def test_saved_files_keep_their_media_type(lab: Lab) -> None:
     types = {"/a.pdf": "application/pdf", "/b.csv": "text/csv; charset=utf-8", "/c.txt": "text/plain"}
-    gateway, site = Gateway(lab), Site(lab, {path: Reply("%PDF-", kind) for path, kind in types.items()})
+    gateway, site = Gateway(lab), Site(lab, {path: Reply("a,b", kind) for path, kind in types.items()})
+    site.pages["/a.pdf"].body = "%PDF-"
+    # A signature overrules the header.
+    site.pages["/d"], types["/d"] = Reply("%PDF-", "text/csv"), "application/pdf"
     site.pages["/c.txt"].type += '; charset="a  b"'
     bucket = gateway.store.bucket()
     keys = save(lab, gateway, site, bucket, *types)
@@ -183,6 +186,6 @@ def test_a_kms_alias_moves_to_a_new_key(lab: Lab) -> None:
 
 
 def test_columns_that_differ_only_in_case(lab: Lab) -> None:
-    gateway, fields = Gateway(lab), ["--select", "URL=css:title"]
+    gateway, fields = Gateway(lab), ["--select", "URL=css:h1"]
     output = f"s3://{gateway.store.bucket()}/items.parquet"
     crawl(lab, gateway, lab.origin().url(1), *fields, "-o", output).wait(0, "URL and url")
