@@ -48,7 +48,8 @@ struct ConfigurationTests {
             ("download_config.max_bandwidth", "-", "bytes/s"),
             ("download_config.warc_bodies", "decoded", nil), ("download_config.warc_languages", "false", nil),
             ("frontier.block_lists", "-", nil), ("frontier.follow_nofollow", "true", nil),
-            ("frontier.merge_mirrors", "true", nil),
+            ("frontier.merge_mirrors", "true", nil), ("frontier.follow_actions", "-", nil),
+            ("download_config.public_headers", "-", nil), ("crawler.allow_empty", "false", nil),
             ("frontier.include_lists", "-", nil), ("frontier.exclude_lists", "-", nil),
             ("frontier.drop_parameters", "-", nil), ("frontier.one_hop", "false", nil),
             ("crawler.task_max_errors", "100", nil), ("crawler.module_max_errors", "20", nil),
@@ -82,13 +83,18 @@ struct ConfigurationTests {
         // A key accepts its own printed default.
         var configuration = EngineConfiguration()
         try configuration.set(name, text)
-        #expect(configuration == EngineConfiguration())
+        // A response size that is given caps all bodies, even if it is the default.
+        let isCap: Bool = name == "download_config.max_response_size"
+        var expected = EngineConfiguration()
+        if isCap { expected.download.responseSizeBytes = expected.download.fetch.maxResponseSizeBytes }
+        #expect(configuration == expected)
+        #expect(configuration.download.capsResponses == isCap)
     }
 
     @Test func `each expected configuration key is declared once, and no other`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
-        #expect(names.count == 199)
+        #expect(names.count == 202)
     }
 
     @Test(arguments: [("8Mbit", 1_000_000), ("1.5Mbit", 187_500), ("0.5MB", 500_000), ("1.2.3MB", nil)])

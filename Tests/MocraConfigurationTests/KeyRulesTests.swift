@@ -15,12 +15,12 @@ import Testing
             [
                 "address_policy", "bind_address", "ca_file", "client_cert", "client_key", "crl_file",
                 "verify_tls",
-                "dns_servers", "resolve",
+                "dns_servers", "resolve", "public_headers",
             ].map { "download_config." + $0 }
             + ["idle_stop_secs", "node_id", "task_concurrency"].map { "crawler." + $0 }
             + [
                 "exclude", "include", "canonicalize", "block_lists", "include_lists", "exclude_lists",
-                "drop_parameters", "one_hop",
+                "drop_parameters", "one_hop", "follow_actions",
             ].map { "frontier." + $0 }
         #expect(open.symmetricDifference(ofSections.subtracting(closed)) == [])
     }

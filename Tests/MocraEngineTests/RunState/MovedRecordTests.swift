@@ -39,6 +39,7 @@ import Testing
         let traits: [RequestWork.Traits] = [.urgent, .unfetched, .fallback, .bareDomain]
         request.work = RequestWork(salt: UInt64(number(1 << 40)), traits[number(traits.count)])
         request.work?.listSalt = UInt64(number(1 << 40))
+        request.writtenURL = try WebURL("https://www.example.org/a?sid=\(number(1_000))")
         var row = row(request)
         row.depth = number(100)
         row.priority = number(200) - 100
