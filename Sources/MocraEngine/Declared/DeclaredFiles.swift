@@ -71,9 +71,13 @@ struct DeclaredFiles: Sendable {
     }
 
     /// Whether a link is to a file, so that an HTML page at its final URL is a sign-in form or an error.
-    static func expectsFile(_ link: WebURL, at url: WebURL) -> Bool {
-        FileName(link, type: nil, disposition: nil).impliedType?.isHTML != true
-            || StandIn.isSuggested(byRedirectOf: link, to: url)
+    /// A link to the item's own page asks for a copy of that.
+    static func expectsFile(_ request: Request, after redirectChain: [WebURL]) -> Bool {
+        let link: WebURL = redirectChain.first ?? request.url
+        let isPage: Bool =
+            link.href == request.meta[pageKey]
+            || FileName(link, type: nil, disposition: nil).impliedType?.isHTML == true
+        return !isPage || StandIn.isSuggested(byRedirectOf: link, to: request.url)
     }
 
     /// The workflow with this step, if any of its nodes needs it.
@@ -92,7 +96,7 @@ struct DeclaredFiles: Sendable {
             let folder = AccountFolder(of: context.account, in: saving)
             // An image may be declared as HTML, so the fetch has the last word.
             if response.isHTML, 200..<300 ~= response.status, response.download.savedFile == nil,
-                Self.expectsFile(response.redirectChain.first ?? response.url, at: response.url),
+                Self.expectsFile(response.request, after: response.redirectChain),
                 !FileSaving.namesPage(response.header("content-disposition"), at: response.url)
             {
                 let failure = FetchFailure(

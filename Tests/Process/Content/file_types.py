@@ -91,7 +91,7 @@ def test_a_modules_file_that_leads_to_a_page_has_an_error(lab: Lab) -> None:
     files |= {"/report.html": redirect("/login?next=/report.html"), "/download": Reply("<p>Sign in")}
     offered = Reply("<p>Sales", headers={"Content-Disposition": "attachment; filename=sales.html"})
     files |= {"/terms.html": redirect("/terms"), "/notes.html": Reply("<p>Notes"), "/photo": Reply(JPEG)}
-    files |= {"/export": offered}
+    files |= {"/export": offered, "/": None}
     targets = dict.fromkeys(["/login", "/login?next=/report.html"], Reply("<p>Sign in"))
     site = Site(lab, files | targets | {"/": links(*files), "/terms": Reply("<p>Terms")})
     (lab.directory / "module.toml").write_text(
@@ -101,7 +101,7 @@ def test_a_modules_file_that_leads_to_a_page_has_an_error(lab: Lab) -> None:
     (item,) = map(json.loads, run(lab, "crawl", "--module=module.toml", *FAST).stdout.splitlines())
     assert [("error" in file, "path" in file) for file in item["files"]] == [
         *[(True, False)] * 5,
-        *[(False, True)] * 4,
+        *[(False, True)] * 5,
     ], item
     assert files_in(lab.directory / "files") == {file["path"] for file in item["files"][5:]}
 

@@ -23,11 +23,11 @@ final class FileStage: Feature, FetchStage, SendStage, ResponseStage, VerdictSta
 
     func prepare(_ attempt: Attempt) -> StageResult {
         let isInScope = attempt.isInScope
-        let url: WebURL = attempt.page.request.url
         let saving =
             attempt.rules?.savesBeyondScope == true || isInScope || isLinkedFile(attempt)
             ? attempt.rules?.saving(for: context.account)?.forFetch(
-                expectingFile: DeclaredFiles.expectsFile(attempt.page.redirectChain.first ?? url, at: url))
+                expectingFile: DeclaredFiles.expectsFile(
+                    attempt.page.request, after: attempt.page.redirectChain))
             : nil
         let mayStream = saving.flatMap { _ in
             SavedFileStage.streamingRule(
