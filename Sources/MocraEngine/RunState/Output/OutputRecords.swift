@@ -109,8 +109,10 @@ final class OutputRecords: Sendable {
             + all.compactMap { name, record in
                 let total = record.isArchive ? counters.pages : counters.items
                 let missed = record.missed + max(0, total - (record.absentSince ?? total))
-                guard missed > 0 else { return nil }
                 let mayBeUnfinished = record.absentSince != nil && record.end?.length ?? 0 > 0
+                // One that was left out before it got anything, such as a mistyped bucket, has no part.
+                let wasNeverUsed: Bool = record.absentSince == record.missed && !mayBeUnfinished
+                guard missed > 0, !wasNeverUsed else { return nil }
                 return CrawlWarning(
                     CrawlWarning.outputIncompleteCode, subject: SinkNames.subject(of: name), count: missed,
                     cause:
