@@ -142,6 +142,23 @@ struct TrapGuardTests {
         if !site.testDescription.contains("sold out") { #expect(host.read <= 8_000 / 16 + 8) }
     }
 
+    @Test(arguments: [
+        ("/iiif/scan#/full/max/0/default.jpg", true), ("/show.php?size=2&amp;id=#", true),
+        ("/_next/image?url=%2Fscans%2F#&amp;w=640", true), ("/resize?u=/scans/#.jpg", true),
+        ("/view?photo_id=#&amp;cb=#", true), ("/head.jpg?x=#", false), ("/hit.php?url=/day/#", false),
+        ("/c/#/p.gif", false), ("/pixel.png?id=#", false), ("/#/captcha.jpg", false),
+    ])
+    func `a picture's folder or query keeps a gallery open, and a cache buster no calendar`(
+        source: String, isGallery: Bool
+    ) throws {
+        var host = GuardedHost()
+        for number in 0..<2_000 {
+            let picture = source.map { $0 == "#" ? "\(number + 7_000)" : "\($0)" }.joined()
+            try host.visit("/page/\(number)", "\(filler)<img src=\"\(picture)\">")
+        }
+        #expect((host.fetched == 2_000) == isGallery, "\(host.fetched) pages")
+    }
+
     @Test func `trap detection cuts off endless empty pages after a list's last entry`() throws {
         var host = GuardedHost()
         for page in 0..<3_000 {

@@ -4,7 +4,7 @@ import MocraFastPath
 /// Hashes of a page's text, for detecting repeated content. They ignore what varies between the pages of a
 /// trap: numbers, dates and tokens.
 ///
-/// A *piece* is the text between two tags, or the file name of an image. A piece that has only words from the
+/// A *piece* is the text between two tags, or what names an image. A piece that has only words from the
 /// page's own URL is left out. Scripts count as text, because some pages consist of them.
 struct PageText: Sendable, Equatable {
     /// The hashes of one piece, or of several on a page with many.
@@ -241,8 +241,8 @@ private struct TextScan {
         return min(end + 1, body.count)
     }
 
-    /// Adds an image's file name as a piece, including its digits: it is the content of a gallery page. Its
-    /// whole URL is only a figure, because a trap may vary that.
+    /// Adds what names an image as a piece, including its digits: it is the content of a gallery page. The
+    /// rest of its URL is only a figure, because a trap may vary that.
     private mutating func takePicture(_ body: Span<UInt8>, _ tag: Range<Int>) {
         let picture = PictureTag(body.extracting(tag))
         if picture.name != 0 { pieces.append(TextPiece(whole: picture.name, bare: picture.name)) }

@@ -8,7 +8,21 @@ struct PictureTag {
         "cachebuster",
     ]
 
-    /// Of the file names in all its sources, lazy ones included.
+    /// Parts of the file names of images that are no content, whatever the rest of their URL.
+    private static let accessories: [StaticString] = [
+        ".gif", "pixel", "beacon", "track", "count", "stat", "captcha", "spacer", "blank", "logo", "icon",
+        "banner", "qr",
+    ]
+    /// Beginnings of the names of parameters that choose a picture.
+    private static let selectors: [StaticString] = [
+        "img", "image", "pic", "photo", "file", "media", "scan", "attachment",
+    ]
+    private static let extensions: [StaticString] = [
+        ".jpg", ".jpeg", ".jp2", ".png", ".webp", ".avif", ".tif",
+    ]
+
+    /// Of what names the picture in all its sources, lazy ones included: the path, and the parameters that
+    /// choose it. Any other parameter may be a cache buster.
     private(set) var name: UInt64 = 0
     /// Of their whole URLs.
     private(set) var url: UInt64 = 0
@@ -50,19 +64,21 @@ struct PictureTag {
     }
 
     private mutating func add(_ source: Span<UInt8>) {
-        var file: UInt64 = 0
+        var fileStart = 0
         var index = 0
         while index < source.count, source[index] != UInt8(ascii: "?") {
-            file = source[index] == UInt8(ascii: "/") ? 0 : Self.joined(file, source[index])
+            if source[index] == UInt8(ascii: "/") { fileStart = index + 1 }
             url = Self.joined(url, source[index])
             index += 1
         }
-        name = name &* 31 &+ file
+        let file = source.extracting(fileStart..<index)
+        let isContent = !Self.accessories.contains { file.contains(ignoringCase: $0) }
+        for position in (isContent ? 0 : fileStart)..<index { name = Self.joined(name, source[position]) }
         while index < source.count {
             let start = index + 1
             var equals: Int?
             index = start
-            while index < source.count, !"&;".utf8.contains(source[index]) {
+            while index < source.count, !"&; ".utf8.contains(source[index]) {
                 if equals == nil, source[index] == UInt8(ascii: "=") { equals = index }
                 index += 1
             }
@@ -70,7 +86,20 @@ struct PictureTag {
             let parameter = source.extracting(start..<equals)
             if Self.cacheBusters.contains(where: { parameter.equals(ignoringCase: $0) }) { continue }
             for position in equals..<index { url = Self.joined(url, source[position]) }
+            guard isContent, Self.chooses(parameter, source.extracting(equals..<index), of: file) else {
+                continue
+            }
+            for position in equals..<index { name = Self.joined(name, source[position]) }
         }
+    }
+
+    private static func chooses(_ parameter: Span<UInt8>, _ value: Span<UInt8>, of file: Span<UInt8>) -> Bool
+    {
+        if parameter.equals(ignoringCase: "id") { return true }
+        for selector in selectors where parameter.hasPrefix(ignoringCase: selector) { return true }
+        for ending in extensions where value.contains(ignoringCase: ending) { return true }
+        // A counter has the page's address there.
+        return parameter.equals(ignoringCase: "url") && file.contains(ignoringCase: "image")
     }
 
     private static func joined(_ sum: UInt64, _ byte: UInt8) -> UInt64 {
