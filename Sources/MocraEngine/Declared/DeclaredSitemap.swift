@@ -80,16 +80,16 @@ struct DeclaredSitemap: Sendable {
         var output = NodeOutput()
         for warning in found.warnings { output.warn(warning) }
         output.announcements = found.announcements
-        for listed in found.requests {
+        for listed in found.entrySlices.joined() {
             guard listed.node != SiteSitemap.key else {
-                output.follow(try withHeaders(listed))
+                output.follow(entry: try withHeaders(listed))
                 continue
             }
             var request = try first.request.request(to: listed.url, DeclaredInput())
             request.node = first.key
             request.isStep = false
             request.priority = listed.priority
-            output.follow(request)
+            output.follow(entry: request)
         }
         return output
     }

@@ -140,8 +140,23 @@ public struct NodeOutput: Sendable {
             follow(request)
         }
         guard var more = found.moreEntries else { return }
-        change(&more.template)
+        more.changeAll(change)
         moreEntries = more
+    }
+
+    /// A sitemap's requests, of which only one slice is in memory at a time.
+    var entrySlices: some Sequence<[Request]> {
+        let (first, more) = (listedRequests, moreEntries)
+        return (0...(more?.sliceIndices.count ?? 0)).lazy.map {
+            $0 == 0 ? first : more?.requests(inSlice: $0 - 1) ?? []
+        }
+    }
+
+    /// Follows an entry of a sitemap, which may have millions.
+    mutating func follow(entry: Request) {
+        guard listedRequests.count >= MoreEntries.sliceCount else { return follow(entry) }
+        if moreEntries == nil { moreEntries = MoreEntries(like: entry) }
+        moreEntries?.append(entry)
     }
 
     /// Follows `response.followableLinks`, and counts the page's other links as skipped.

@@ -69,6 +69,8 @@ struct SiteSitemap: Node {
     fileprivate static let guessKey = "sitemap_guess"
     /// The `meta` key for how many of the sitemaps below an index may go before pages.
     static let shareKey: String = "sitemap_share"
+    /// Below the priority of every page that a sitemap lists.
+    static let lastPriority: Int = -11
     /// Marks the request for an enclosure or an image.
     private static let fileKey: String = "sitemap_file"
 
@@ -261,6 +263,14 @@ struct SiteSitemap: Node {
             || bytes.hasPrefix(ignoringCase: "http", at: bytes.skippingWhitespace(from: 0))
     }
 
+    /// A sitemap from the later slices of a large index waits for the pages, and has no share of a budget.
+    private static func last(_ sitemap: Request) -> Request {
+        var request = sitemap
+        request.priority = lastPriority
+        request.meta[shareKey] = "0"
+        return request
+    }
+
     private static func truncation(_ limits: SitemapLimits) -> FetchFailure {
         FetchFailure(
             kind: .tooLarge,
@@ -315,18 +325,19 @@ struct SiteSitemap: Node {
             }
             switch entry.kind {
             // Relative entries may resolve to far more than the file has.
-            case .page where more.bytes > 4 * limits.decodedBytesMax: unusable += 1
-            case .page where requests.count >= MoreEntries.sliceCount:
-                more.append(target, priority: SitemapPriority.request(entry, now: now))
+            case _ where more.bytes > 4 * limits.decodedBytesMax: unusable += 1
             case .page:
                 page.url = target
                 page.priority = SitemapPriority.request(entry, now: now)
+                guard requests.count < MoreEntries.sliceCount else { return more.append(page) }
                 requests.append(page)
                 if let time = entry.lastModified {
                     output.announcements.append((target.foldingSpelling, time))
                 }
             case .sitemap where level < limits.indexDepthMax:
-                requests.append(Self.request(target, level: level + 1, pages: pages))
+                let nested = Self.request(target, level: level + 1, pages: pages)
+                guard requests.count < MoreEntries.sliceCount else { return more.append(last(nested)) }
+                requests.append(nested)
             case .sitemap:
                 tooDeep += 1
             }

@@ -169,14 +169,16 @@ private struct ScrapeStep: Node, SitemapReadingNode {
     /// A seed that is a sitemap or a feed stands for the pages that it lists, anywhere on its site.
     private func readSitemap(_ response: borrowing Response) -> NodeOutput? {
         guard let root = try? WebURL("/", base: response.url) else { return nil }
-        return SiteParts.readSitemap(response) { pages in
-            var output = listed(pages, root: root)
+        var first: WebURL?
+        var acceptsAny = false
+        var output = SiteParts.readSitemap(response) { pages in
             var ignored = NodeOutput()
-            if let first = pages.first, request.links.select(pages, root: root, &ignored).isEmpty {
-                output.warn(Self.allLinksRefused(example: first.url))
-            }
-            return output
+            first = first ?? pages.first?.url
+            acceptsAny = acceptsAny || !request.links.select(pages, root: root, &ignored).isEmpty
+            return listed(pages, root: root)
         }
+        if let first, !acceptsAny { output?.warn(Self.allLinksRefused(example: first)) }
+        return output
     }
 
     private static func allLinksRefused(example: WebURL) -> CrawlWarning {

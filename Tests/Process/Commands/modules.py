@@ -182,3 +182,18 @@ def test_a_module_extracts_the_rows_of_a_list(lab):
     assert found == [(1, "one"), (2, "invalid_url"), (3, "one")]
     assert "--list" in run(lab, "crawl", *module(lab, "list = true", steps), "--from", name, code=2).stderr
     assert "remove follow" in run(lab, "crawl", *module(lab), "--list", "--from", name, code=2).stderr
+
+
+def test_the_later_entries_of_a_large_sitemap_get_their_own_requests(lab):
+    one, two = two_sites(lab)
+    seen, elsewhere = record_headers(one), record_headers(two)
+    entries = [f"<url><loc>{url}</loc></url>" for url in ["/"] * 50_000 + [two.url, "/next"]]
+    nested = "<sitemap><loc>/more.xml</loc></sitemap>"
+    one.pages["/map.xml"] = Reply(f"<urlset>{''.join(entries)}{nested}</urlset>", "text/xml")
+    one.pages |= {"/more.xml": Reply("<urlset><url><loc>/last</loc></url></urlset>"), "/last": page("last")}
+    keys = f'start = [{{ sitemap = "{one.url}/map.xml" }}]\noptions.hosts = ["127.0.0.1", "127.0.0.2"]'
+    request = 'request.headers = { Authorization = "mine" }'
+    steps = f'nodes = [{{ key = "list", {request}, fields = {{ title = "css:title::text" }} }}]\n'
+    assert titles(lab, *module(lab, keys, steps)) == ["last", "one", "one next", "two"]
+    assert {headers["Authorization"] for path, headers in seen if path != "/robots.txt"} == {"mine"}
+    assert {headers["Authorization"] for _, headers in elsewhere} == {None}

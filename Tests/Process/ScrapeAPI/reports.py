@@ -171,3 +171,11 @@ def test_forwarded_schemes(lab: Lab) -> None:
     command = [lab.binary, "serve", "--port=0", "--set=api.trusted_proxies=proxy"]
     done = subprocess.run(command, cwd=lab.directory, capture_output=True, text=True, timeout=120)
     assert done.returncode != 0 and "CIDR" in done.stderr, done.stderr
+
+
+def test_a_crawl_finds_its_pages_among_the_later_entries_of_a_large_sitemap(lab: Lab) -> None:
+    entries = "".join(f"<url><loc>/{number}</loc></url>" for number in range(50_002))
+    pages = {"/sitemap.xml": Reply(f"<urlset>{entries}</urlset>", "text/xml"), "/50001": links()}
+    site, node = Site(lab, pages), start_node(lab)
+    job = crawl(node, site.url + "/sitemap.xml", includePaths=["^/50001$"])
+    assert paths(site, job["data"]) == ["/50001"] and "no link" not in str(job), job

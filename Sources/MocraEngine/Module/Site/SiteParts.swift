@@ -43,7 +43,8 @@ package enum SiteParts {
     ///
     /// - Parameters:
     ///   - describeGaps: Makes the member `warning` of a page's items. Empty for none.
-    ///   - listed: Decides what becomes of the requests for the pages that a sitemap lists.
+    ///   - listed: Decides what becomes of the requests for the pages that a sitemap lists. It gets
+    ///     them a slice at a time, until it stops the run or warns.
     package static func workflow(
         around page: some Node, describeGaps: @escaping @Sendable (PageGaps) -> String,
         hooks: PageHooks, listed: @escaping @Sendable ([Request]) -> NodeOutput
@@ -83,9 +84,19 @@ package enum SiteParts {
     }
 
     private static func filter(_ found: NodeOutput, _ listed: ([Request]) -> NodeOutput) -> NodeOutput {
-        let requests = found.requests
-        var output = listed(requests.filter { $0.node == pageKey })
-        output.follow(contentsOf: requests.filter { $0.node != pageKey })
+        var output = NodeOutput()
+        var isListing = true
+        for requests in found.entrySlices {
+            if isListing {
+                let part = listed(requests.filter { $0.node == pageKey })
+                for request in part.listedRequests { output.follow(entry: request) }
+                for (reason, count) in part.skips { output.skip(count, for: reason) }
+                for warning in part.warnings { output.warn(warning) }
+                if part.stopsRun { output.stop() }
+                isListing = !part.stopsRun && part.warnings.isEmpty
+            }
+            for request in requests where request.node != pageKey { output.follow(entry: request) }
+        }
         for warning in found.warnings { output.warn(warning) }
         return output
     }

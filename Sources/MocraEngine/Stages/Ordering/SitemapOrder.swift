@@ -12,7 +12,7 @@ final class SitemapOrder: Feature, VerdictStage {
     private static let assumedBytes: Int = 256 << 10
     /// Above and below the priority of every entry of a sitemap.
     private static let firstPriority: Int = 16
-    private static let lastPriority: Int = -11
+    private static let lastPriority: Int = SiteSitemap.lastPriority
 
     private let context: FeatureContext
     /// By module, how many of a seed's sitemaps may go before its pages. 0 if all of them do.
