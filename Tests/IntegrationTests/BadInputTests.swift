@@ -99,7 +99,8 @@ struct BadInputTests {
         let run = try await Mocra.crawl(
             [bad.origin.url("/")],
             ["--quiet", "--ca-file", bad.caPath, "--allow-host", "no-such-host.invalid"])
-        expectEnded(run.process, ExitCode.done)
+        expectEnded(run.process, ExitCode.deadLetters)
+        #expect(run.process.standardError.contains("pages_lost (4)"))
         expectSame(run.pages, bad.goodPages, "good pages")
         for wanted in bad.cases {
             let item = run.item(wanted.url)
