@@ -355,9 +355,9 @@ let package = Package(
 
         // MARK: Tests
 
-        .target(name: "CSystemCalls", path: "Tests/CSystemCalls", cSettings: cSettings),
+        .target(name: "CSystemCalls", cSettings: cSettings),
         .target(
-            name: "TestSupport", dependencies: ["CSystemCalls"], path: "Tests/TestSupport",
+            name: "TestSupport", dependencies: ["CSystemCalls"],
             exclude: ["http2_origin.py", "websocket_origin.py"], swiftSettings: swiftSettings),
         .testTarget(
             name: "CMocraIOTests", dependencies: ["CMocraIO", "CSystemCalls", "TestSupport"],
@@ -377,9 +377,9 @@ let package = Package(
             dependencies: ["MocraMessaging", "MocraMessagingFoundation", "TestSupport"],
             exclude: ["support"],
             swiftSettings: swiftSettings),
-        .target(name: "CRingRefusal", path: "Tests/CRingRefusal", cSettings: cSettings),
+        .target(name: "CRingRefusal", cSettings: cSettings),
         .target(
-            name: "CTLSPeer", dependencies: ["COpenSSL"], path: "Tests/CTLSPeer", cSettings: cSettings),
+            name: "CTLSPeer", dependencies: ["COpenSSL"], cSettings: cSettings),
         .testTarget(
             name: "MocraFastPathTests",
             dependencies: ["MocraFastPath", "TestSupport", "CAllocationCount"],
@@ -426,7 +426,7 @@ let package = Package(
         // The engine's lower layers. None of these compiles the engine.
         .target(
             name: "LayerTestSupport", dependencies: ["MocraStore", "TestSupport"],
-            path: "Tests/LayerTestSupport", swiftSettings: swiftSettings),
+            swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraSupportTests", dependencies: ["MocraSupport", "TestSupport"],
             swiftSettings: swiftSettings),
@@ -450,7 +450,7 @@ let package = Package(
             swiftSettings: swiftSettings),
         // A process with a store, for the tests that kill it.
         .executableTarget(
-            name: "StoreChild", dependencies: ["MocraEngine", "MocraFastPath"], path: "Tests/StoreChild",
+            name: "StoreChild", dependencies: ["MocraEngine", "MocraFastPath"],
             swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraEngineTests",
@@ -470,7 +470,7 @@ let package = Package(
         .executableTarget(
             name: "ModuleNode",
             dependencies: ["MocraEngine", "MocraFastPath", "MocraNode", logging, lifecycle],
-            path: "Tests/ModuleNode", swiftSettings: swiftSettings),
+            swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraNodeTests",
             dependencies: [
@@ -483,13 +483,15 @@ let package = Package(
             dependencies: ["MocraDemoSite", "MocraFastPath", "TestSupport", nio("NIOCore"), nio("NIOPosix")],
             swiftSettings: swiftSettings),
         // A program for the release tests, and the part of it that needs mocra's settings.
-        .target(name: "IsolationShapes", path: "Tests/IsolationCheck/Shapes", swiftSettings: swiftSettings),
+        .target(
+            name: "IsolationShapes", path: "Tests/Support/IsolationCheck/Shapes", swiftSettings: swiftSettings
+        ),
         .executableTarget(
             name: "IsolationCheck", dependencies: ["IsolationShapes", "MocraFastPath"],
-            path: "Tests/IsolationCheck/Embedder", packageAccess: false),
+            path: "Tests/Support/IsolationCheck/Embedder", packageAccess: false),
         .executableTarget(
             name: "BrowserEmbedder", dependencies: ["MocraBrowser", "MocraEngine", "MocraFastPath"],
-            path: "Tests/BrowserEmbedder", packageAccess: false),
+            packageAccess: false),
         .testTarget(
             name: "TidyTests", dependencies: ["TestSupport"],
             // These tests scan every byte of the repository, which takes minutes without optimization.
@@ -513,6 +515,42 @@ let package = Package(
     cLanguageStandard: .c17,
     cxxLanguageStandard: .cxx17
 )
+
+// The folders that group targets by role. The other targets are directly in Sources or Tests.
+let folders = [
+    "Sources/Messaging": ["MocraMessaging", "MocraMessagingFoundation", "MocraMacros"],
+    "Sources/Client": [
+        "MocraClient", "MocraClientFoundation", "MocraClientLifecycle", "MocraClientNIO", "MocraHTTPRules",
+        "MocraFastPathObservability", "MocraFastPathTesting",
+    ],
+    "Sources/Parsing": [
+        "CMocraHTML", "CMocraJSON", "MocraJSON", "MocraXPath", "CMocraContent", "MocraContent",
+        "MocraExtraction",
+    ],
+    "Sources/Model": ["MocraSupport", "CMocraOS", "MocraModel", "MocraConfiguration", "CTOML", "CTimeZone"],
+    "Sources/Storage": ["MocraStore", "CMocraCipher", "CMocraStoreCipher", "MocraBackup"],
+    "Sources/Outputs": ["MocraSinks", "CMocraWARC", "MocraConnectors", "MocraParquet", "CMocraClients"],
+    "Sources/Workers": ["MocraWorkers", "MocraBrowser"],
+    "Sources/Cluster": ["MocraNode", "CMocraDashboard", "MocraCluster", "MocraRaft", "MocraBrokers"],
+    "Sources/Commands": ["mocra", "mocra-mini", "MocraCrawlCommand", "MocraDemoSite", "CAllocationCount"],
+    "Tests/Messaging": ["MocraMessagingTests"],
+    "Tests/Client": ["ClientTests", "ClientAdapterTests", "FetchTests"],
+    "Tests/Parsing": ["CMocraHTMLTests", "CMocraJSONTests", "CMocraContentTests", "MocraExtractionTests"],
+    "Tests/Model": ["MocraSupportTests", "MocraModelTests", "MocraConfigurationTests"],
+    "Tests/Storage": ["MocraStoreTests"],
+    "Tests/Outputs": ["MocraSinksTests"],
+    "Tests/Cluster": ["MocraRaftTests", "MocraClusterTests", "MocraNodeTests"],
+    "Tests/Commands": ["IntegrationTests", "MocraDemoSiteTests"],
+    "Tests/Support": [
+        "TestSupport", "LayerTestSupport", "CSystemCalls", "CRingRefusal", "CTLSPeer", "StoreChild",
+        "ModuleNode", "BrowserEmbedder",
+    ],
+]
+for (folder, names) in folders {
+    for target in package.targets where names.contains(target.name) {
+        target.path = "\(folder)/\(target.name)"
+    }
+}
 
 // Every other package and system library is behind a trait, so that SwiftPM neither fetches nor looks for
 // those that a consumer does not use.

@@ -268,7 +268,7 @@ import_options() {
     done
     # CMocraContent includes the headers of these two.
     for map in CMocraHTML CMocraJSON; do
-        printf '%s\n' -I "$root/Sources/$map/include"
+        printf '%s\n' -I "$root/Sources/Parsing/$map/include"
         printf '%s\n' -Xcc "-fmodule-map-file=$bin/$map.build/module.modulemap"
     done
 }

@@ -1,5 +1,5 @@
-// sources: MocraContent/Support MocraContent/Documents
-// folder: CMocraContent CMocraHTML CMocraJSON
+// sources: Parsing/MocraContent/Support Parsing/MocraContent/Documents
+// folder: Parsing/CMocraContent Parsing/CMocraHTML Parsing/CMocraJSON
 // replay: yes
 // libFuzzer entry for the readers of pdftotext's layout and of Markdown links. Their output must stay in
 // proportion to the input.

@@ -1,4 +1,4 @@
-// folder: CMocraContent CMocraHTML CMocraJSON
+// folder: Parsing/CMocraContent Parsing/CMocraHTML Parsing/CMocraJSON
 // sources: all
 // libFuzzer entry for the main-content model. The input seeds a batch of rows that partly repeat each other.
 // With each instruction set, the scores must equal those of a direct evaluation of the weights.

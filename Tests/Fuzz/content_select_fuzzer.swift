@@ -1,5 +1,5 @@
-// sources: MocraContent MocraContent/Support MocraContent/Metadata
-// folder: CMocraContent CMocraHTML CMocraJSON
+// sources: Parsing/MocraContent Parsing/MocraContent/Support Parsing/MocraContent/Metadata
+// folder: Parsing/CMocraContent Parsing/CMocraHTML Parsing/CMocraJSON
 // replay: yes
 // libFuzzer entry for main-content selection and metadata. The first line is a URL, whose length also chooses
 // the parser; the rest is a page. A kept node's parent must be kept, and each field must be clean and

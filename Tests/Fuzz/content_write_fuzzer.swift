@@ -1,5 +1,5 @@
-// sources: MocraContent/Support MocraContent/Writing MocraContent/Markdown
-// folder: CMocraContent CMocraHTML CMocraJSON
+// sources: Parsing/MocraContent/Support Parsing/MocraContent/Writing Parsing/MocraContent/Markdown
+// folder: Parsing/CMocraContent Parsing/CMocraHTML Parsing/CMocraJSON
 // replay: yes
 // libFuzzer entry for the text, Markdown and HTML writers. The first byte chooses the parser, the root and
 // the mask; the rest is a page. The output must have no control characters and stay within its limit, and

@@ -1,8 +1,8 @@
-// sources: MocraMessaging/MessagePack MocraFastPath/Envelope
-// sources: MocraMessaging/Queue/Guarded.swift MocraMessaging/Backpressure/Blame.swift
-// sources: MocraFastPath/URL/Hexadecimal.swift MocraJSON
+// sources: Messaging/MocraMessaging/MessagePack MocraFastPath/Envelope
+// sources: Messaging/MocraMessaging/Queue/Guarded.swift Messaging/MocraMessaging/Backpressure/Blame.swift
+// sources: MocraFastPath/URL/Hexadecimal.swift Parsing/MocraJSON
 // name: MocraJSON
-// folder: CMocraJSON
+// folder: Parsing/CMocraJSON
 // modules: CDeflate COpenSSL CZlib CZstd
 // libraries: crypto deflate z zstd
 // libFuzzer entry for envelopes and messages. Every decoded value survives a round trip in both codecs, and

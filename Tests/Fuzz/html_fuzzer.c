@@ -1,4 +1,4 @@
-// folder: CMocraHTML
+// folder: Parsing/CMocraHTML
 // sources: tokenizer.c reader.c skip.c path.c elements.c text.c references_table.c
 // libFuzzer entry for HTML. Checks what must hold for any bytes: tokens and attributes in order and inside
 // the document, an end after as many tokens as there are bytes at most, and texts that decode within their

@@ -1,4 +1,4 @@
-// folder: CMocraHTML
+// folder: Parsing/CMocraHTML
 // sources: all
 // libFuzzer entry for trees and selectors: the first line is a selector, the rest a page. Checks what must
 // hold for any bytes: each node is a child of its parent once, and what is found lies in the tree. Recorded

@@ -1,4 +1,4 @@
-// folder: CMocraJSON
+// folder: Parsing/CMocraJSON
 // sources: json.c
 // libFuzzer entry for the JSON reader. Checks what must hold for any bytes: nodes lie in one another as their
 // values do, names and values alternate, and strings mean no more bytes than they have.

@@ -1,4 +1,4 @@
-// sources: MocraMessaging/MessagePack
+// sources: Messaging/MocraMessaging/MessagePack
 // libFuzzer entry for the MessagePack reader. Reading and skipping a value end at the same offset. The value
 // survives a round trip without growing. The Codable decoder accepts only input that the reader can skip.
 

@@ -1,4 +1,4 @@
-// sources: MocraMessaging/MessagePack MocraMessaging/Stream
+// sources: Messaging/MocraMessaging/MessagePack Messaging/MocraMessaging/Stream
 // libFuzzer entry for the stream decoder and generated decoders. The results do not depend on where the input
 // is split. A generated decoder agrees with Codable's, and its value survives a round trip.
 

@@ -1,6 +1,7 @@
-// sources: MocraParquet MocraParquet/Bytes MocraParquet/Format MocraParquet/Rows MocraJSON
+// sources: Outputs/MocraParquet Outputs/MocraParquet/Bytes Outputs/MocraParquet/Format
+// sources: Outputs/MocraParquet/Rows Parsing/MocraJSON
 // name: MocraJSON
-// folder: CMocraJSON
+// folder: Parsing/CMocraJSON
 // modules: CZstd
 // libraries: zstd
 // replay: yes

@@ -1,4 +1,4 @@
-// sources: MocraCluster/Raft/Wire MocraRaft
+// sources: Cluster/MocraCluster/Raft/Wire Cluster/MocraRaft
 // libFuzzer entry for Raft frames. Splitting the input does not change the result, every decoded frame
 // survives a round trip, and no decoded message traps a follower. The first byte is the piece size.
 

@@ -1,5 +1,5 @@
-// sources: MocraJSON MocraJSON/Script
-// folder: CMocraJSON
+// sources: Parsing/MocraJSON Parsing/MocraJSON/Script
+// folder: Parsing/CMocraJSON
 // replay: yes
 // libFuzzer entry for literals in JavaScript. Whatever is found must be valid JSON, and JSON itself must come
 // through with the same structure.

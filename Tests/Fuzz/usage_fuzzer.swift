@@ -1,4 +1,4 @@
-// sources: MocraExtraction/Usage MocraExtraction/Robots
+// sources: Parsing/MocraExtraction/Usage Parsing/MocraExtraction/Robots
 // package: swift-http-structured-headers RawStructuredFieldValues
 // libFuzzer entry for usage preferences. An input is read as a robots.txt, and each of its first lines as a
 // header's value, a rule of tdmrep.json and a path.

@@ -1,4 +1,4 @@
-// folder: CMocraWARC
+// folder: Outputs/CMocraWARC
 // sources: all
 // libraries: deflate crypto
 // libFuzzer entry for WARC records, with zlib and OpenSSL as references. The input is read as a deflate

@@ -1,4 +1,4 @@
-// sources: MocraWorkers/Wire MocraMessaging/MessagePack
+// sources: Workers/MocraWorkers/Wire Messaging/MocraMessaging/MessagePack
 // libFuzzer entry for a worker's frames. Splitting the input does not change the result, and every frame
 // survives a round trip. The first byte is the piece size.
 

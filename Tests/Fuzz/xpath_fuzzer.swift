@@ -1,5 +1,5 @@
-// sources: MocraXPath
-// folder: CMocraHTML
+// sources: Parsing/MocraXPath
+// folder: Parsing/CMocraHTML
 // libFuzzer entry for XPath. The input's first line is an expression, and the rest is a page, which is read
 // as both HTML and XML. A search that stops early must give the first result of the whole search.
 internal import CMocraHTML

@@ -16,27 +16,34 @@ struct ImportRule {
 enum ArrowChecks {
     static let rule = "arrow"
 
-    private static let observing = ["Sources/MocraFastPathObservability"]
-    private static let client = ["", "Foundation", "Lifecycle", "NIO"].map { "Sources/MocraClient" + $0 }
-    private static let aboveCluster = ["Sources/MocraNode", "Sources/mocra", "Sources/mocra-bench"]
-    private static let commands = ["Sources/mocra", "Sources/mocra-mini"]
+    private static let observing = ["Sources/Client/MocraFastPathObservability"]
+    private static let client = ["", "Foundation", "Lifecycle", "NIO"].map {
+        "Sources/Client/MocraClient" + $0
+    }
+    private static let aboveCluster = [
+        "Sources/Cluster/MocraNode", "Sources/Commands/mocra", "Sources/mocra-bench",
+    ]
+    private static let commands = ["Sources/Commands/mocra", "Sources/Commands/mocra-mini"]
     private static let aboveEngine =
-        ["Sources/MocraCluster", "Sources/MocraBackup", "Sources/MocraCrawlCommand", "Sources/MocraWorkers"]
+        [
+            "Sources/Cluster/MocraCluster", "Sources/Storage/MocraBackup",
+            "Sources/Commands/MocraCrawlCommand", "Sources/Workers/MocraWorkers",
+        ]
         + aboveCluster
     private static let besideEngine = [
-        "Sources/MocraBrokers", "Sources/MocraBrowser", "Sources/MocraConnectors",
+        "Sources/Cluster/MocraBrokers", "Sources/Workers/MocraBrowser", "Sources/Outputs/MocraConnectors",
     ]
     /// The engine and its layers, lowest first. Each may import only those before it.
     private static let layers = [
-        "MocraSupport", "MocraStore", "MocraExtraction", "MocraModel", "MocraSinks", "MocraConfiguration",
-        "MocraEngine",
+        "Model/MocraSupport", "Storage/MocraStore", "Parsing/MocraExtraction", "Model/MocraModel",
+        "Outputs/MocraSinks", "Model/MocraConfiguration", "MocraEngine",
     ]
 
     /// Everything above a layer may import it.
     private static let layerImports: [ImportRule] = layers.dropLast().enumerated().map { index, layer in
         let higher = layers[(index + 1)...].map { "Sources/" + $0 }
         return ImportRule(
-            module: layer, within: ["Sources"],
+            module: String(layer.split(separator: "/")[1]), within: ["Sources"],
             only: higher + besideEngine + aboveEngine)
     }
 
@@ -53,53 +60,59 @@ enum ArrowChecks {
         ImportRule(
             module: "CMocraHTML", within: ["Sources", "Tests"],
             only: [
-                "Sources/MocraContent", "Tests/Fuzz", "Sources/MocraExtraction", "Tests/CMocraHTMLTests",
-                "Tests/CMocraContentTests",
-                "Tests/MocraExtractionTests", "Sources/MocraXPath",
+                "Sources/Parsing/MocraContent", "Tests/Fuzz", "Sources/Parsing/MocraExtraction",
+                "Tests/Parsing/CMocraHTMLTests",
+                "Tests/Parsing/CMocraContentTests",
+                "Tests/Parsing/MocraExtractionTests", "Sources/Parsing/MocraXPath",
             ]),
         ImportRule(
-            module: "CMocraContent", within: ["Sources", "Tests"], only: ["Sources/MocraContent"]),
-        ImportRule(module: "MocraContent", within: ["Sources"], only: ["Sources/MocraExtraction"]),
+            module: "CMocraContent", within: ["Sources", "Tests"], only: ["Sources/Parsing/MocraContent"]),
+        ImportRule(module: "MocraContent", within: ["Sources"], only: ["Sources/Parsing/MocraExtraction"]),
         ImportRule(
             module: "CMocraOS", within: ["Sources", "Tests"],
             only: [
-                "Sources/MocraExtraction/Content", "Sources/MocraSinks/Files", "Sources/MocraCrawlCommand",
+                "Sources/Parsing/MocraExtraction/Content", "Sources/Outputs/MocraSinks/Files",
+                "Sources/Commands/MocraCrawlCommand",
             ]),
         ImportRule(
             module: "CMocraJSON", within: ["Sources", "Tests"],
             only: [
-                "Sources/MocraContent", "Sources/MocraExtraction", "Sources/MocraJSON",
-                "Tests/CMocraJSONTests",
+                "Sources/Parsing/MocraContent", "Sources/Parsing/MocraExtraction",
+                "Sources/Parsing/MocraJSON",
+                "Tests/Parsing/CMocraJSONTests",
             ]),
         ImportRule(
-            module: "CPCRE2", within: ["Sources", "Tests"], only: ["Sources/MocraExtraction"]),
+            module: "CPCRE2", within: ["Sources", "Tests"], only: ["Sources/Parsing/MocraExtraction"]),
         ImportRule(
-            module: "MocraXPath", within: ["Sources", "Tests"], only: ["Sources/MocraExtraction"]),
-        ImportRule(module: "CRocksDB", within: ["Sources", "Tests"], only: ["Sources/MocraStore"]),
+            module: "MocraXPath", within: ["Sources", "Tests"], only: ["Sources/Parsing/MocraExtraction"]),
+        ImportRule(module: "CRocksDB", within: ["Sources", "Tests"], only: ["Sources/Storage/MocraStore"]),
         ImportRule(
-            module: "CLibPQ", within: ["Sources", "Tests"], only: ["Sources/MocraSinks/Postgres"]),
+            module: "CLibPQ", within: ["Sources", "Tests"], only: ["Sources/Outputs/MocraSinks/Postgres"]),
         ImportRule(
             module: "CLibArchive", within: ["Sources", "Tests"],
-            only: ["Sources/MocraBackup", "Sources/MocraCrawlCommand/Archives"]),
+            only: ["Sources/Storage/MocraBackup", "Sources/Commands/MocraCrawlCommand/Archives"]),
         ImportRule(
-            module: "CMocraDashboard", within: ["Sources", "Tests"], only: ["Sources/MocraNode/Dashboard"]),
+            module: "CMocraDashboard", within: ["Sources", "Tests"],
+            only: ["Sources/Cluster/MocraNode/Dashboard"]),
         ImportRule(module: "CLibURing", within: ["Sources", "Tests"], only: []),
         ImportRule(
             module: "CZlib", within: ["Sources", "Tests"],
-            only: ["Sources/MocraFastPath/Envelope", "Sources/MocraDemoSite/Core"]),
+            only: ["Sources/MocraFastPath/Envelope", "Sources/Commands/MocraDemoSite/Core"]),
         ImportRule(
-            module: "CTimeZone", within: ["Sources", "Tests"], only: ["Sources/MocraConfiguration/Cron"]),
+            module: "CTimeZone", within: ["Sources", "Tests"], only: ["Sources/Model/MocraConfiguration/Cron"]
+        ),
         ImportRule(module: "CBrotli", within: ["Sources", "Tests"], only: ["Sources/mocra-bench/Capacity"]),
         ImportRule(
             module: "CZstd", within: ["Sources", "Tests"],
-            only: ["Sources/MocraFastPath/Envelope", "Sources/MocraParquet/Bytes"]),
+            only: ["Sources/MocraFastPath/Envelope", "Sources/Outputs/MocraParquet/Bytes"]),
         ImportRule(
             module: "CDeflate", within: ["Sources", "Tests"], only: ["Sources/MocraFastPath/Envelope"]),
         ImportRule(
             module: "COpenSSL", within: ["Sources"],
             only: [
-                "Sources/MocraFastPath/Envelope", "Sources/MocraCluster/Raft", "Sources/MocraCluster/Shards",
-                "Sources/MocraCluster/TLS", "Sources/MocraConnectors",
+                "Sources/MocraFastPath/Envelope", "Sources/Cluster/MocraCluster/Raft",
+                "Sources/Cluster/MocraCluster/Shards",
+                "Sources/Cluster/MocraCluster/TLS", "Sources/Outputs/MocraConnectors",
                 "Sources/MocraEngine/Stages/Identity",
             ]),
         ImportRule(module: "CCares", within: ["Sources", "Tests"], only: []),
@@ -107,64 +120,74 @@ enum ArrowChecks {
         ImportRule(
             module: "NIO*", within: ["Sources"],
             only: [
-                "Sources/MocraDemoSite", "Sources/MocraNode", "Sources/MocraCluster/Raft",
-                "Sources/MocraCluster/TLS", "Sources/MocraClientNIO",
+                "Sources/Commands/MocraDemoSite", "Sources/Cluster/MocraNode",
+                "Sources/Cluster/MocraCluster/Raft",
+                "Sources/Cluster/MocraCluster/TLS", "Sources/Client/MocraClientNIO",
             ]),
-        ImportRule(module: "CRdKafka", within: ["Sources"], only: ["Sources/MocraBrokers/Kafka"]),
-        ImportRule(module: "CNats", within: ["Sources"], only: ["Sources/MocraBrokers/NATS"]),
+        ImportRule(module: "CRdKafka", within: ["Sources"], only: ["Sources/Cluster/MocraBrokers/Kafka"]),
+        ImportRule(module: "CNats", within: ["Sources"], only: ["Sources/Cluster/MocraBrokers/NATS"]),
         ImportRule(module: "MocraRaft", within: ["Sources"], only: aboveEngine),
         ImportRule(module: "MocraCluster", within: ["Sources"], only: aboveCluster),
-        ImportRule(module: "HummingbirdCore", within: ["Sources", "Tests"], only: ["Sources/MocraNode"]),
+        ImportRule(
+            module: "HummingbirdCore", within: ["Sources", "Tests"], only: ["Sources/Cluster/MocraNode"]),
         ImportRule(
             module: "NIO*", within: ["Tests"],
             only: [
-                "Tests/MocraDemoSiteTests", "Tests/IntegrationTests", "Tests/TestSupport",
-                "Tests/MocraClusterTests", "Tests/ClientAdapterTests",
+                "Tests/Commands/MocraDemoSiteTests", "Tests/Commands/IntegrationTests",
+                "Tests/Support/TestSupport",
+                "Tests/Cluster/MocraClusterTests", "Tests/Client/ClientAdapterTests",
             ]),
         ImportRule(
             module: "ArgumentParser", within: ["Sources", "Tests"],
-            only: commands + ["Sources/mocra-bench", "Sources/MocraCrawlCommand"]),
+            only: commands + ["Sources/mocra-bench", "Sources/Commands/MocraCrawlCommand"]),
         ImportRule(module: "MocraEngine", within: ["Sources"], only: aboveEngine),
-        ImportRule(module: "MocraNode", within: ["Sources"], only: ["Sources/mocra"]),
+        ImportRule(module: "MocraNode", within: ["Sources"], only: ["Sources/Commands/mocra"]),
         ImportRule(module: "MocraBrokers", within: ["Sources"], only: aboveEngine),
-        ImportRule(module: "MocraBrowser", within: ["Sources"], only: ["Sources/mocra"]),
-        ImportRule(module: "MocraConnectors", within: ["Sources"], only: ["Sources/mocra"]),
-        ImportRule(module: "MocraParquet", within: ["Sources"], only: ["Sources/MocraConnectors/Parquet"]),
-        ImportRule(module: "CMocraWARC", within: ["Sources"], only: ["Sources/MocraSinks"]),
-        ImportRule(module: "CMocraClients", within: ["Sources"], only: ["Sources/MocraConnectors/Servers"]),
+        ImportRule(module: "MocraBrowser", within: ["Sources"], only: ["Sources/Commands/mocra"]),
+        ImportRule(module: "MocraConnectors", within: ["Sources"], only: ["Sources/Commands/mocra"]),
+        ImportRule(
+            module: "MocraParquet", within: ["Sources"], only: ["Sources/Outputs/MocraConnectors/Parquet"]),
+        ImportRule(module: "CMocraWARC", within: ["Sources"], only: ["Sources/Outputs/MocraSinks"]),
+        ImportRule(
+            module: "CMocraClients", within: ["Sources"], only: ["Sources/Outputs/MocraConnectors/Servers"]),
         ImportRule(module: "MocraBackup", within: ["Sources"], only: aboveCluster),
         ImportRule(
-            module: "MocraWorkers", within: ["Sources"], only: commands + ["Sources/MocraCrawlCommand"]),
+            module: "MocraWorkers", within: ["Sources"],
+            only: commands + ["Sources/Commands/MocraCrawlCommand"]),
         ImportRule(module: "MocraCrawlCommand", within: ["Sources"], only: commands),
-        ImportRule(module: "MocraDemoSite", within: ["Sources"], only: ["Sources/MocraCrawlCommand"]),
+        ImportRule(
+            module: "MocraDemoSite", within: ["Sources"], only: ["Sources/Commands/MocraCrawlCommand"]),
         ImportRule(
             module: "MocraFastPath", within: ["Sources"],
-            only: observing + ["Sources/MocraFastPathTesting"] + besideEngine + layers.map { "Sources/" + $0 }
-                + aboveEngine + client + ["Sources/MocraHTTPRules"]),
+            only: observing + ["Sources/Client/MocraFastPathTesting"] + besideEngine
+                + layers.map { "Sources/" + $0 }
+                + aboveEngine + client + ["Sources/Client/MocraHTTPRules"]),
         ImportRule(
             module: "MocraHTTPRules", within: ["Sources"],
-            only: ["Sources/MocraClient", "Sources/MocraSupport"]),
+            only: ["Sources/Client/MocraClient", "Sources/Model/MocraSupport"]),
         ImportRule(
             module: "MocraClient", within: ["Sources"],
-            only: client + observing + ["Sources/MocraFastPathTesting"]),
+            only: client + observing + ["Sources/Client/MocraFastPathTesting"]),
         ImportRule(
-            module: "Foundation*", within: ["Sources/MocraClient", "Sources/MocraHTTPRules"], only: []),
+            module: "Foundation*", within: ["Sources/Client/MocraClient", "Sources/Client/MocraHTTPRules"],
+            only: []),
         // Libraries that an embedding service may also use. The fast path imports only HTTPTypes.
         ImportRule(
             module: "HTTPTypes", within: ["Sources"],
-            only: ["Sources/MocraFastPath/IO", "Sources/MocraClient", "Sources/MocraNode"]),
+            only: ["Sources/MocraFastPath/IO", "Sources/Client/MocraClient", "Sources/Cluster/MocraNode"]),
         ImportRule(module: "Logging", within: ["Sources"], only: observing + aboveEngine),
         ImportRule(module: "CoreMetrics", within: ["Sources"], only: observing),
         ImportRule(
-            module: "Tracing", within: ["Sources"], only: observing + ["Sources/MocraNode/Telemetry"]),
+            module: "Tracing", within: ["Sources"],
+            only: observing + ["Sources/Cluster/MocraNode/Telemetry"]),
         ImportRule(module: "MocraFastPathTesting", within: ["Sources"], only: []),
         // Higher layers get MocraMessaging through the fast path.
         ImportRule(
             module: "MocraMessaging", within: ["Sources"],
-            only: ["Sources/MocraFastPath", "Sources/MocraMessagingFoundation"]),
+            only: ["Sources/MocraFastPath", "Sources/Messaging/MocraMessagingFoundation"]),
         ImportRule(module: "MocraMessagingFoundation", within: ["Sources"], only: []),
-        ImportRule(module: "Foundation*", within: ["Sources/MocraMessaging"], only: []),
-        ImportRule(module: "C*", within: ["Sources/MocraMessaging"], only: []),
+        ImportRule(module: "Foundation*", within: ["Sources/Messaging/MocraMessaging"], only: []),
+        ImportRule(module: "C*", within: ["Sources/Messaging/MocraMessaging"], only: []),
     ]
 
     /// Each header of a system library, and the only C files that may include it.
@@ -179,9 +202,10 @@ enum ArrowChecks {
                 "Sources/CMocraIO/tls/tls_library.c", "Sources/CMocraIO/tls/tls_roots.c",
                 "Sources/CMocraIO/tls/tls_certificate.c", "Sources/CMocraIO/support/base64.c",
                 "Sources/CMocraIO/tls/tls_private.h", "Sources/System/COpenSSL/shim.h",
-                "Sources/CMocraClients/client_tls.c", "Sources/CMocraClients/client_tls.h",
-                "Sources/CMocraCipher/cipher.c", "Sources/CMocraStoreCipher/key_stream.cpp",
-                "Tests/CTLSPeer/tls_peer.c", "Sources/CMocraWARC/digests.c", "Tests/Fuzz/warc_fuzzer.c",
+                "Sources/Outputs/CMocraClients/client_tls.c", "Sources/Outputs/CMocraClients/client_tls.h",
+                "Sources/Storage/CMocraCipher/cipher.c", "Sources/Storage/CMocraStoreCipher/key_stream.cpp",
+                "Tests/Support/CTLSPeer/tls_peer.c", "Sources/Outputs/CMocraWARC/digests.c",
+                "Tests/Fuzz/warc_fuzzer.c",
             ]
         ),
         ("ares", ["Sources/CMocraIO/dns/dns_query.c", "Sources/System/CCares/shim.h"]),
@@ -193,7 +217,8 @@ enum ArrowChecks {
             "zlib",
             [
                 "Sources/CMocraIO/decoding/decode_zlib.c", "Sources/System/CZlib/shim.h",
-                "Tests/Fuzz/decode_fuzzer.c", "Sources/CMocraWARC/members.c", "Tests/Fuzz/warc_fuzzer.c",
+                "Tests/Fuzz/decode_fuzzer.c", "Sources/Outputs/CMocraWARC/members.c",
+                "Tests/Fuzz/warc_fuzzer.c",
             ]
         ),
         ("brotli/", ["Sources/CMocraIO/decoding/decode_brotli.c", "Sources/System/CBrotli/shim.h"]),
@@ -208,10 +233,10 @@ enum ArrowChecks {
             "libdeflate",
             [
                 "Sources/CMocraIO/decoding/decode_deflate.c", "Sources/System/CDeflate/shim.h",
-                "Tests/Fuzz/decode_fuzzer.c", "Sources/CMocraWARC/members.c",
+                "Tests/Fuzz/decode_fuzzer.c", "Sources/Outputs/CMocraWARC/members.c",
             ]
         ),
-        ("cctz/", ["Sources/CTimeZone/time_zone.cpp"]),
+        ("cctz/", ["Sources/Model/CTimeZone/time_zone.cpp"]),
         ("xxhash", ["Sources/System/CXXHash/shim.h"]),
         ("libpsl", ["Sources/System/CPSL/shim.h"]),
         ("pcre2", ["Sources/System/CPCRE2/shim.h"]),

@@ -12,9 +12,10 @@ enum DocumentationChecks {
 
     static func check(_ source: SourceText) -> [Violation] {
         let folders =
-            ["", "Testing", "Observability"].map { "Sources/MocraFastPath" + $0 }
-            + ["", "Foundation", "Lifecycle", "NIO"].map { "Sources/MocraClient" + $0 }
-            + ["Sources/MocraMessaging", "Sources/MocraMessagingFoundation"]
+            ["Sources/MocraFastPath"]
+            + ["Testing", "Observability"].map { "Sources/Client/MocraFastPath" + $0 }
+            + ["", "Foundation", "Lifecycle", "NIO"].map { "Sources/Client/MocraClient" + $0 }
+            + ["Sources/Messaging/MocraMessaging", "Sources/Messaging/MocraMessagingFoundation"]
         guard source.language == .swift, folders.contains(where: source.isIn) else { return [] }
         var scopes = Scopes()
         return source.code.indices.compactMap { index in

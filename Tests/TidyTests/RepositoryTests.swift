@@ -17,7 +17,10 @@ import Testing
             try Repository.text("docs/ARCHITECTURE.md"), try Repository.text("Package.swift")
         )
         let targets = Set(
-            try Repository.paths().filter { $0.hasPrefix("Sources/") }.map { $0.split(separator: "/")[1] })
+            try Repository.paths().filter { $0.hasPrefix("Sources/") }.flatMap { path in
+                let parts = path.split(separator: "/")
+                return manifest.contains("\"Sources/\(parts[1])\":") ? parts[1...2] : parts[1...1]
+            })
         #expect(targets.filter { !page.contains("`\($0)`") } == [])
         let headings = page.split(separator: "\n").filter { $0.hasPrefix("| **") }.map {
             $0.split(separator: "*")[1]

@@ -7,7 +7,7 @@ import asyncio
 import sys
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "IntegrationTests/support"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "Commands/IntegrationTests/support"))
 
 from dashboard import KEY, Page, enter_key, main, open_dashboard, text_of  # noqa: E402
 

@@ -9,7 +9,7 @@ import os
 import sys
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "IntegrationTests/support"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "Commands/IntegrationTests/support"))
 
 import dashboard  # noqa: E402
 from dashboard import BASE, KEY, Page, enter_key, main, open_dashboard, text_of  # noqa: E402

@@ -23,7 +23,7 @@ LOGIN_PAGES = 20
 
 
 class Shop:
-    """Hosts with pages for the modules in Tests/ModuleNode. The last one also serves logins."""
+    """Hosts with pages for the modules in Tests/Support/ModuleNode. The last one also serves logins."""
 
     def __init__(self, lab: Lab) -> None:
         self.lock, self.port = threading.Lock(), free_port()

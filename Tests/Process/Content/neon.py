@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from Content.sites import Lab, Skip
 
-HTML = Path(__file__).resolve().parents[3] / "Sources/CMocraHTML"
+HTML = Path(__file__).resolve().parents[3] / "Sources/Parsing/CMocraHTML"
 SOURCES = ["tokenizer.c", "reader.c", "skip.c", "elements.c", "text.c", "references_table.c"]
 PIECES = [
     *"<>/='\" \t\n\0\1é@[`{",

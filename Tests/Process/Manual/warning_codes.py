@@ -5,7 +5,7 @@ import subprocess
 
 from harness import MOCRA, ROOT
 
-TABLE = ROOT / "Sources/MocraSupport/Warnings"
+TABLE = ROOT / "Sources/Model/MocraSupport/Warnings"
 
 
 def reference():

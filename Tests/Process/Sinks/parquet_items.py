@@ -52,10 +52,10 @@ TYPES = {
 
 def build_converter(directory: Path) -> Path:
     """Compiles parquet_convert.swift and the encoder as one module."""
-    sources, parser = ROOT / "Sources", ROOT / "Sources/CMocraJSON"
+    sources, parser = ROOT / "Sources", ROOT / "Sources/Parsing/CMocraJSON"
     (directory / "module.modulemap").write_text(f'module CMocraJSON {{ umbrella "{parser}/include" }}')
     subprocess.run(["clang", "-c", f"-I{parser}/include", parser / "json.c"], cwd=directory, check=True)
-    files = [*sources.glob("MocraParquet/**/*.swift"), *sources.glob("MocraJSON/*.swift")]
+    files = [*sources.glob("Outputs/MocraParquet/**/*.swift"), *sources.glob("Parsing/MocraJSON/*.swift")]
     files += [Path(__file__).with_name("parquet_convert.swift"), "json.o"]
     flags = "-O -wmo -swift-version 6 -enable-experimental-feature Lifetimes -suppress-warnings -lzstd"
     flags += " -package-name mocra -module-name MocraJSON -o parquet_convert -I ."
