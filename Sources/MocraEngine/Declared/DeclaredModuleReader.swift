@@ -257,11 +257,12 @@ struct DeclaredModuleReader {
             }
         }
         if isList, !builder.starts.sitemaps.isEmpty { table.fault("start", "a list reads no sitemap") }
-        // Invalid rows are skipped, but a module that has only those would crawl nothing.
-        if builder.starts.isEmpty, let first = problems.first { table.fault("start", first) }
         builder.starts.warnings += problems.map { "\($0); skipped" }
         do {
-            return try builder.finish()
+            let starts = try builder.finish()
+            // Invalid rows are skipped, but a module that has only those would crawl nothing.
+            if starts.isEmpty, let first = problems.first { table.fault("start", first) }
+            return starts
         } catch {
             table.fault("start", "\(error)")
             return builder.starts

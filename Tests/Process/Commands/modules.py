@@ -29,10 +29,11 @@ def two_sites(lab):
     ]
 
 
-def test_invalid_seeds_are_skipped_unless_there_is_no_other(lab):
+@pytest.mark.parametrize("row", ["{}", "7,{}"], ids=["plain", "ranked"])
+def test_invalid_seeds_are_skipped_unless_there_is_no_other(lab, row):
     one, _ = two_sites(lab)
     flags = module(lab, 'start = [{ from = "seeds.txt" }]')
-    write(lab, "seeds.txt", f"{one.url}\nn/a\n")
+    write(lab, "seeds.txt", f"{row.format(one.url)}\n{row.format('n/a')}\n")
     done = run(lab, "crawl", *FAST, "--no-state", *flags)
     assert len(lines(done.stdout)) == 2 and "seeds.txt, line 2" in done.stderr and "skipped" in done.stderr
     write(lab, "seeds.txt", "n/a\n")
