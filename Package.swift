@@ -1,5 +1,6 @@
 // swift-tools-version: 6.2
 // One target per layer. Dependencies point downwards only, which Tests/TidyTests checks.
+// tidy: longer than 600 lines because SwiftPM cannot split a manifest
 import CompilerPluginSupport
 import PackageDescription
 
@@ -113,6 +114,8 @@ let package = Package(
         .package(url: "https://github.com/swiftlang/swift-syntax", "602.0.0"..<"604.0.0"),
     ],
     targets: [
+        // MARK: System
+
         systemLibrary("CLibURing", pkgConfig: "liburing", apt: "liburing-dev"),
         systemLibrary("COpenSSL", pkgConfig: "openssl", apt: "libssl-dev"),
         systemLibrary("CCares", pkgConfig: "libcares", apt: "libc-ares-dev"),
@@ -130,7 +133,18 @@ let package = Package(
         systemLibrary("CRdKafka", pkgConfig: "rdkafka", apt: "librdkafka-dev"),
         systemLibrary("CNats", pkgConfig: "libnats", apt: "libnats-dev"),
 
-        // MARK: Fast path
+        // MARK: CMocraIO
+
+        // The networking core: io_uring, TCP, TLS, HTTP/1.1 and 2, DNS, pool, buffers.
+        .target(
+            name: "CMocraIO",
+            dependencies: [
+                "CLibURing", "COpenSSL", "CCares", "CNghttp2", "CZlib", "CBrotli", "CZstd", "CDeflate",
+            ],
+            cSettings: hotCSettings
+        ),
+
+        // MARK: Messaging
 
         // MessagePack, bounded queues and backpressure. It needs no system library.
         .target(name: "MocraMessaging", dependencies: ["MocraMacros"], swiftSettings: swiftSettings),
@@ -146,19 +160,7 @@ let package = Package(
         .executableTarget(
             name: "compare-codable", dependencies: ["MocraMessagingFoundation"], path: "perf/codable"),
 
-        // The networking core: io_uring, TCP, TLS, HTTP/1.1 and 2, DNS, pool, buffers.
-        .target(
-            name: "CMocraIO",
-            dependencies: [
-                "CLibURing", "COpenSSL", "CCares", "CNghttp2", "CZlib", "CBrotli", "CZstd", "CDeflate",
-            ],
-            cSettings: hotCSettings
-        ),
-
-        // The JSON parser: bytes in, ranges out.
-        .target(name: "CMocraJSON", cSettings: hotCSettings),
-        // That parser for Swift, and the reader of literals in JavaScript.
-        .target(name: "MocraJSON", dependencies: ["CMocraJSON"], swiftSettings: hotSwiftSettings),
+        // MARK: MocraFastPath
 
         // What a service embeds: fetch client, URLs and envelopes. It re-exports MocraMessaging.
         .target(
@@ -169,9 +171,10 @@ let package = Package(
             ],
             swiftSettings: swiftSettings),
 
+        // MARK: Client
+
         // Cookies, redirects, dates and forms, for both the client and the engine, which re-exports it.
         .target(name: "MocraHTTPRules", dependencies: ["MocraFastPath"], swiftSettings: swiftSettings),
-
         // The HTTP client for services, and its adapters, each of which links one more library.
         .target(
             name: "MocraClient",
@@ -186,7 +189,6 @@ let package = Package(
             name: "MocraClientNIO",
             dependencies: ["MocraClient", nio("NIOCore")],
             swiftSettings: swiftSettings),
-
         // Logs, metrics and traces of fetches, for services that have the three already.
         .target(
             name: "MocraFastPathObservability",
@@ -196,14 +198,17 @@ let package = Package(
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
             ],
             swiftSettings: swiftSettings),
-
         // What the tests of a service put in the place of a fetcher.
         .target(
             name: "MocraFastPathTesting", dependencies: ["MocraFastPath", "MocraClient"],
             swiftSettings: swiftSettings),
 
-        // MARK: Layers below the engine
+        // MARK: Parsing
 
+        // The JSON parser: bytes in, ranges out.
+        .target(name: "CMocraJSON", cSettings: hotCSettings),
+        // That parser for Swift, and the reader of literals in JavaScript.
+        .target(name: "MocraJSON", dependencies: ["CMocraJSON"], swiftSettings: hotSwiftSettings),
         // The HTML tokenizer: bytes in, ranges out.
         .target(name: "CMocraHTML", cSettings: hotCSettings),
         // XPath 1.0 on that parser's tree.
@@ -214,25 +219,6 @@ let package = Package(
         .target(
             name: "MocraContent", dependencies: ["CMocraContent", "CMocraHTML", "CMocraJSON"],
             swiftSettings: hotSwiftSettings),
-        // Linux calls that Swift's Glibc module lacks: unnamed files, extended attributes, process limits.
-        .target(name: "CMocraOS", cSettings: cSettings),
-
-        // toml++ behind plain C: it alone says where each key of a TOML file stands.
-        .target(name: "CTOML", cSettings: cSettings),
-        // cctz behind plain C: it reads the system's time zones, where Foundation has ICU's own copy.
-        .target(name: "CTimeZone", cSettings: cSettings, linkerSettings: [.linkedLibrary("cctz")]),
-
-        // Encryption at rest: OpenSSL's ciphers, and a RocksDB environment that uses them.
-        .target(name: "CMocraCipher", dependencies: ["COpenSSL"], cSettings: cSettings),
-        .target(name: "CMocraStoreCipher", dependencies: ["COpenSSL", "CRocksDB"], cSettings: cSettings),
-
-        // The engine's lower layers. Each re-exports those below it, and MocraEngine re-exports them all.
-        .target(
-            name: "MocraSupport", dependencies: ["MocraFastPath", "MocraHTTPRules", "CMocraCipher", deque],
-            swiftSettings: swiftSettings),
-        .target(
-            name: "MocraStore", dependencies: ["MocraSupport", "CRocksDB", "CMocraStoreCipher"],
-            swiftSettings: swiftSettings),
         .target(
             name: "MocraExtraction",
             dependencies: [
@@ -241,9 +227,41 @@ let package = Package(
                 .product(name: "RawStructuredFieldValues", package: "swift-http-structured-headers"),
             ],
             swiftSettings: swiftSettings),
+
+        // MARK: Model
+
+        // Linux calls that Swift's Glibc module lacks: unnamed files, extended attributes, process limits.
+        .target(name: "CMocraOS", cSettings: cSettings),
+        // toml++ behind plain C: it alone says where each key of a TOML file stands.
+        .target(name: "CTOML", cSettings: cSettings),
+        // cctz behind plain C: it reads the system's time zones, where Foundation has ICU's own copy.
+        .target(name: "CTimeZone", cSettings: cSettings, linkerSettings: [.linkedLibrary("cctz")]),
+        // The lowest of the engine's layers. Each re-exports those below it, and MocraEngine all of them.
+        .target(
+            name: "MocraSupport", dependencies: ["MocraFastPath", "MocraHTTPRules", "CMocraCipher", deque],
+            swiftSettings: swiftSettings),
         .target(
             name: "MocraModel", dependencies: ["MocraStore", "MocraExtraction"],
             swiftSettings: swiftSettings),
+        .target(
+            name: "MocraConfiguration",
+            dependencies: ["MocraSinks", "CTOML", "CTimeZone", .product(name: "Yams", package: "Yams")],
+            swiftSettings: swiftSettings),
+
+        // MARK: Storage
+
+        // Encryption at rest: OpenSSL's ciphers, and a RocksDB environment that uses them.
+        .target(name: "CMocraCipher", dependencies: ["COpenSSL"], cSettings: cSettings),
+        .target(name: "CMocraStoreCipher", dependencies: ["COpenSSL", "CRocksDB"], cSettings: cSettings),
+        .target(
+            name: "MocraStore", dependencies: ["MocraSupport", "CRocksDB", "CMocraStoreCipher"],
+            swiftSettings: swiftSettings),
+        // Backups, restores and exported store shards.
+        .target(
+            name: "MocraBackup", dependencies: ["MocraEngine", "CLibArchive"], swiftSettings: swiftSettings),
+
+        // MARK: Outputs
+
         // The digests and gzip members of WARC records.
         .target(
             name: "CMocraWARC", dependencies: ["COpenSSL", "CZlib", "CDeflate"], cSettings: hotCSettings),
@@ -251,21 +269,6 @@ let package = Package(
             name: "MocraSinks",
             dependencies: ["MocraModel", "MocraJSON", "CMocraOS", "CMocraWARC", "CLibPQ", deque, heap],
             swiftSettings: swiftSettings),
-        .target(
-            name: "MocraConfiguration",
-            dependencies: ["MocraSinks", "CTOML", "CTimeZone", .product(name: "Yams", package: "Yams")],
-            swiftSettings: swiftSettings),
-
-        // MARK: Engine and its extensions
-
-        // Modules, scheduling and commits.
-        .target(
-            name: "MocraEngine", dependencies: ["MocraConfiguration", "COpenSSL", deque, heap],
-            swiftSettings: swiftSettings),
-
-        // Rendering in Chromium, which it drives over the DevTools pipe.
-        .target(name: "MocraBrowser", dependencies: ["MocraConfiguration"], swiftSettings: swiftSettings),
-
         // The Parquet file writer.
         .target(name: "MocraParquet", dependencies: ["CZstd", "MocraJSON"], swiftSettings: hotSwiftSettings),
         // The client libraries of databases and message brokers, loaded on first use.
@@ -276,23 +279,28 @@ let package = Package(
             dependencies: ["MocraConfiguration", "MocraParquet", "CMocraClients", "COpenSSL", deque],
             swiftSettings: swiftSettings),
 
-        // Backups, restores and shard files.
-        .target(
-            name: "MocraBackup", dependencies: ["MocraEngine", "CLibArchive"], swiftSettings: swiftSettings),
+        // MARK: MocraEngine
 
+        // Modules, scheduling and commits.
+        .target(
+            name: "MocraEngine", dependencies: ["MocraConfiguration", "COpenSSL", deque, heap],
+            swiftSettings: swiftSettings),
+
+        // MARK: Workers
+
+        // Rendering in Chromium, which it drives over the DevTools pipe.
+        .target(name: "MocraBrowser", dependencies: ["MocraConfiguration"], swiftSettings: swiftSettings),
         // Spiders whose callbacks run in worker processes.
         .target(name: "MocraWorkers", dependencies: ["MocraEngine"], swiftSettings: swiftSettings),
+
+        // MARK: Cluster
 
         // Kafka and NATS, as task queues, sinks and journals.
         .target(
             name: "MocraBrokers", dependencies: ["MocraConfiguration", "CRdKafka", "CNats"],
             swiftSettings: swiftSettings),
-
-        // MARK: Node and cluster
-
         // The consensus algorithm, without I/O.
         .target(name: "MocraRaft", swiftSettings: swiftSettings),
-
         // The Raft log and transport, the replicated control state, and shard journals.
         .target(
             name: "MocraCluster",
@@ -301,10 +309,8 @@ let package = Package(
                 nio("NIOCore"), nio("NIOPosix"),
             ],
             swiftSettings: swiftSettings),
-
         // The dashboard's HTML, CSS and JavaScript, compiled into the binary with #embed.
         .target(name: "CMocraDashboard", exclude: ["web"], cSettings: cSettings),
-
         // A service that runs modules: runs, schedules, an API, metrics, a dashboard. Apart from the engine,
         // which programs embed without an HTTP server.
         .target(
@@ -324,7 +330,6 @@ let package = Package(
             name: "MocraDemoSite",
             dependencies: ["CZlib", nio("NIOCore"), nio("NIOPosix"), nio("NIOHTTP1")],
             swiftSettings: swiftSettings),
-
         // `mocra crawl` and `mocra demo-site`, and what the other commands share with them.
         .target(
             name: "MocraCrawlCommand",
@@ -343,8 +348,10 @@ let package = Package(
         // What `make run` builds in place of all of mocra.
         .executableTarget(
             name: "mocra-mini", dependencies: ["MocraCrawlCommand"], swiftSettings: swiftSettings),
-
         .target(name: "CAllocationCount", cSettings: cSettings),
+
+        // MARK: mocra-bench
+
         .executableTarget(
             name: "mocra-bench",
             dependencies: [

@@ -1,4 +1,4 @@
-// Compiles the code of docs/guides/first-module.md and testing.md, and runs it where possible.
+// Compiles the code of docs/guides/first-module.md, and runs it where possible.
 
 import MocraEngine
 import MocraFastPath
@@ -54,8 +54,8 @@ struct GuideModulesTests {
     }
 
     @Test(
-        "the first-module and testing guides match the code compiled in this file",
-        arguments: ["first-module", "testing"])
+        "the first-module guide matches the code compiled in this file",
+        arguments: ["first-module"])
     func isCompiled(_ guide: String) throws {
         let code = try readText(#filePath).replacing("private struct", with: "struct")
         let text = try readText(TestData.packageRoot + "/docs/guides/\(guide).md")

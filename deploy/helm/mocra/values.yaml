@@ -78,7 +78,7 @@ storage:
 
 resources:
   requests: { cpu: 250m, memory: 256Mi }
-  limits: { memory: 1Gi }       # sets threads and budgets; see docs/guides/operations.md
+  limits: { memory: 1Gi }       # sets threads and budgets; see docs/guides/high-volume-node.md
 
 # RuntimeDefault blocks io_uring, so mocra falls back to epoll. To allow io_uring, copy deploy/seccomp.json
 # to /var/lib/kubelet/seccomp/mocra.json on each Kubernetes node and set
