@@ -77,11 +77,13 @@ struct EmbeddingGuideTests {
 
     @Test(
         "The embedding guides' examples match the code compiled in this file",
-        arguments: ["embed-fast-path", "messaging", "guides/middleware"])
+        arguments: ["embed-fast-path", "messaging", "guides/registry"])
     func isCompiled(_ page: String) throws {
         let code = try readText(#filePath).replacing("\n        ", with: "\n")
         let text = try readText(TestData.packageRoot + "/docs/\(page).md")
-        let blocks = text.components(separatedBy: "```swift\n").dropFirst()
+        // The examples of custom sinks and downloaders are not in this file.
+        let checked = text.components(separatedBy: "\n## Custom sinks")[0]
+        let blocks = checked.components(separatedBy: "```swift\n").dropFirst()
         try #require(!blocks.isEmpty)
         for block in blocks where !block.hasPrefix("// swift-tools-version") {
             let example = block.components(separatedBy: "```")[0].replacing(

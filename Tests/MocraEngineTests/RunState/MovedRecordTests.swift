@@ -86,7 +86,8 @@ import Testing
 
     @Test func `a move carries the source of a redirect's target`() throws {
         let row = target(redirectedFrom: "https://example.org/a")
-        #expect(try moved(row)?.request.work?.source == row.request.work?.source)
+        let source = try #require(row.request.work?.source)
+        #expect(try moved(row)?.request.work?.source == source)
     }
 
     @Test func `the source of a moved target is checked like any request`() throws {

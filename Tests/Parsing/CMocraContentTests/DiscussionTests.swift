@@ -1,4 +1,5 @@
 // The content of a page is its document: without readers' comments and skip links, but with a discussion.
+import MocraContent
 import Testing
 
 private let post = "The ferry to the island will not run on Monday, because the slipway is being repaired."
