@@ -23,7 +23,7 @@ enum {
     CONTROL_BYTES = 4,
     INPUT_BYTES_MAX = 4096,
     STEP_BYTES = 64 * 1024,
-    RATIO_BYTES_MIN = 1 << 20,
+    RATIO_FREE_BYTES = 10 << 20,
     WRAPPED_BYTES_MAX = 1 << 16,
     GZIP_HEADER_BYTES = 10,
     GZIP_TRAILER_BYTES = 8,
@@ -58,7 +58,7 @@ static int decode(const mocra_decoder_options *with, const uint8_t *data, size_t
         REQUIRE(status != MOCRA_ERR_TOO_LARGE || out->length == with->decoded_max);
         // Memory stays near what the ratio allows for the bytes given so far.
         size_t allowed = (at + take) * with->ratio_max;
-        REQUIRE(out->length <= (allowed > RATIO_BYTES_MIN ? allowed : RATIO_BYTES_MIN) + 2 * STEP_BYTES);
+        REQUIRE(out->length <= (allowed > RATIO_FREE_BYTES ? allowed : RATIO_FREE_BYTES) + 2 * STEP_BYTES);
     }
     int finish = mocra_decoder_finish(decoder, true, out);
     REQUIRE(status == MOCRA_OK || finish == status);
@@ -204,7 +204,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (decoders == NULL) REQUIRE(mocra_decoders_create(&decoders) == MOCRA_OK);
     mocra_decoder_options with = {
         .coding = row_of(data[0]),
-        .decoded_max = data[1] < 0x80 ? (size_t)data[1] : (size_t)data[1] << 13,
+        .decoded_max = (size_t)data[1] << (data[1] < 0x80   ? 0
+                                           : data[1] < 0xFF ? 13
+                                                            : 16),
         .ratio_max = 1u + data[2],
     };
     size_t step = 1 + data[3] % 64;
