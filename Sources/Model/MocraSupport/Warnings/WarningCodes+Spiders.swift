@@ -51,7 +51,7 @@ extension WarningCode {
                 + " --fresh",
             see: "guides/scrapy-projects.md#pipelines-that-keep-state"),
         WarningCode(
-            "spider_late_change", .note,
+            "spider_late_change", .possibleLoss,
             cause: "a callback changes a value of which requests already have their own copies",
             remedy: "complete the value before the yield, or pass it from each request to the next",
             see: "guides/python.md#items-and-state"),
