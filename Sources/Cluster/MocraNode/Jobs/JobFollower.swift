@@ -32,7 +32,7 @@ final class JobAdditionCache: Sendable {
 /// Isolation: any thread.
 final class JobFollower: Sendable {
     private struct State {
-        var requested: Int
+        var latestAddition: Int
         var scoped: Int
         var taken: Int
         /// The digests of the seed files that the engine has got.
@@ -50,11 +50,11 @@ final class JobFollower: Sendable {
     init(_ cache: JobAdditionCache, startingAt number: Int = 0, queuesSeeds: Bool = true) {
         self.cache = cache
         self.queuesSeeds = queuesSeeds
-        state = Mutex(State(requested: number, scoped: number, taken: number))
+        state = Mutex(State(latestAddition: number, scoped: number, taken: number))
     }
 
     /// The number of the latest addition that `follow` has got.
-    var requested: Int { state.withLock { $0.requested } }
+    var latestAddition: Int { state.withLock { $0.latestAddition } }
     /// That of the latest one whose hosts and blocks are in force.
     var scoped: Int { state.withLock { $0.scoped } }
     /// That of the latest one whose seeds are queued too.
@@ -78,7 +78,7 @@ final class JobFollower: Sendable {
                 self.state.withLock { $0.taken = number }
                 return true
             }
-            state.requested = number
+            state.latestAddition = number
             state.rules = rules
             state.seeds = seeds
             return seeds

@@ -102,7 +102,7 @@ extension RunManager {
         try await records.write(record)
         log.about(record).info("run \(id) changed")
         guard let follower = followers[id], let engine = engines[id], let job = record.job else { return }
-        let taken = follower.follow(job, number: follower.requested + 1, in: engine)
+        let taken = follower.follow(job, number: follower.latestAddition + 1, in: engine)
         Task {
             // Until the engine has taken the change, any end of it queues the run again.
             guard await taken.value else { return engine.stop() }

@@ -26,7 +26,7 @@ struct ScrapeRequest: Sendable {
     /// The invalid URLs that a batch skips.
     private(set) var invalidURLs: [String] = []
     private(set) var document = DocumentOptions()
-    private(set) var links = LinkRules()
+    private(set) var links = ScrapeLinkFilter()
     var sitemap = SitemapUse.skip
     /// The most documents or links.
     private(set) var limit = Int.max
@@ -70,7 +70,7 @@ struct ScrapeRequest: Sendable {
         try fields.refuse(["location"])
         sitemap = try fields.choice("sitemap") ?? .include
         limit = try fields.integer("limit", Self.mapLimits) ?? 5_000
-        links = try LinkRules(map: fields)
+        links = try ScrapeLinkFilter(map: fields)
         searchWords = try fields.text("search")?.lowercased().split(separator: " ", maxSplits: 20) ?? []
     }
 
@@ -90,7 +90,7 @@ struct ScrapeRequest: Sendable {
             }
             delayMs = Int(seconds * 1_000)
         }
-        links = try LinkRules(crawl: fields)
+        links = try ScrapeLinkFilter(crawl: fields)
     }
 
     private mutating func readBatch(_ fields: RequestFields) throws(APIError) {

@@ -82,7 +82,7 @@ final class PartSession: Sendable {
 
     /// Passes the engine what its job has gained. If that fails, the next engine starts with the whole job.
     func follow(_ run: ControlRun) {
-        guard let follower, let number = run.amendments, number > follower.requested, let engine,
+        guard let follower, let number = run.amendments, number > follower.latestAddition, let engine,
             let record = RunRecord(run), let job = record.job
         else { return }
         let hasLists = JobLists(context.manager.files).missingFiles(of: record).isEmpty

@@ -87,7 +87,8 @@ struct FailureBudget: Sendable {
     /// The crawl has other work, or cannot work at all, so this time counts against nobody.
     mutating func busy(until instant: LoopInstant) { ownBusyUntil = max(ownBusyUntil, instant) }
 
-    /// As `busy`, from any thread. It is no progress of this shard, or two would keep each other waiting.
+    /// Records that other shards have work until `instant`, from any thread. This shard does not report that
+    /// as its own work, or two idle shards would keep each other waiting.
     func otherShardsBusy(until instant: LoopInstant) {
         _ = shared.otherShardsBusyUntil.max(instant.nanoseconds, ordering: .relaxed)
     }

@@ -55,7 +55,7 @@ struct RedirectSource {
     /// `RequestWork.level` of the request itself.
     var level: UInt8 { row.request.work?.level ?? 0 }
 
-    /// False for the request itself, while it is repeated.
+    /// Whether `page` is a redirect target of this source. False while the source itself is requested again.
     func hasLed(to page: PendingRequest) -> Bool { page.redirectChain.count > row.redirectChain.count }
 
     /// The request again, in place of its target.

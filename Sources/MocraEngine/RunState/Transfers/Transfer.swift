@@ -144,7 +144,8 @@ struct TransferRow {
         writer.sortable(part.lineage.value)
     }
 
-    /// Stores where the rows begin. Those up to `sequence` must have been written.
+    /// Stores the number of the first remaining row, so that later scans skip the deleted ones. All rows up
+    /// to `sequence` must already be in the store.
     static func storeStart(in store: any Store, through sequence: UInt64, _ batch: inout StoreBatch)
         throws(StoreError)
     {

@@ -5,12 +5,12 @@ extension WarningCode {
             "ambiguous_decimal", .note,
             cause: "a value like 1.234 was read as a decimal",
             remedy: "set locale to confirm or change that",
-            see: "guides/numbers-and-dates.md#conversion-warnings"),
+            see: "guides/extraction.md#conversion-warnings"),
         WarningCode(
             "ambiguous_value", .note,
             cause: "a value has two readings, and was not converted",
             remedy: "set locale or format, or select one element of a split number",
-            see: "guides/numbers-and-dates.md#conversion-warnings"),
+            see: "guides/extraction.md#conversion-warnings"),
         WarningCode(
             "content_left_out", .note,
             cause: "the main content leaves out code or much text",
@@ -24,7 +24,7 @@ extension WarningCode {
             "conversion_failed", .note,
             cause: "the text is not a value of its field's type",
             remedy: "select the value with match, or change the selector or type",
-            see: "guides/numbers-and-dates.md#conversion-warnings"),
+            see: "guides/extraction.md#conversion-warnings"),
         WarningCode(
             "document_unread", .possibleLoss,
             cause:
@@ -89,7 +89,7 @@ extension WarningCode {
             cause: "a pattern may have matched only part of a number, or omitted its sign or multiplier."
                 + " The match was used",
             remedy: "remove the pattern, or include those parts in it",
-            see: "guides/numbers-and-dates.md#conversion-warnings"),
+            see: "guides/extraction.md#conversion-warnings"),
         WarningCode(
             "tool_missing", .certainLoss,
             cause: "documents have no text, because pdftotext or pandoc is not on PATH or could not start",

@@ -22,7 +22,7 @@ extension WarningCode {
             "shard_absent", .possibleLoss, severity: .limit,
             cause: "the shard was dropped, so its URLs and new links to its hosts are waiting",
             remedy: "run `mocra shard import FILE`, then resume",
-            see: "guides/store-shards.md"),
+            see: "guides/backup.md#store-shards"),
         WarningCode(
             "shard_records_lost", .certainLoss,
             cause: "the broker lost records of the shard, so pages of its domains and their items may be"

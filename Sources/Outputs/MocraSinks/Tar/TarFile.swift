@@ -26,7 +26,7 @@ package final class TarFile {
     private var contents: [URLFingerprint: UInt64] = [:]
     private var buffer: [UInt8] = []
     /// The header that makes the appended samples visible.
-    private var withheld: (block: [UInt8], offset: Int)?
+    private var pendingHeader: (block: [UInt8], offset: Int)?
     private var isSynced: Bool = false
     private var isNameDurable: Bool = false
 
@@ -76,7 +76,8 @@ package final class TarFile {
         }
     }
 
-    /// Appends a sample, unless the shard has it. Other content under its key gets the key with a number.
+    /// Appends a sample, unless this tar file already has the same key and content. If the key has other
+    /// content, the sample is stored as `KEY-2`, `KEY-3` and so on.
     func append(_ sample: TarSample) throws(SinkError) -> SavedFile {
         var key = sample.key
         var number = 1
@@ -88,12 +89,12 @@ package final class TarFile {
             number += 1
             key = "\(sample.key)-\(number)"
         }
-        if withheld == nil { try watch?.check() }
+        if pendingHeader == nil { try watch?.check() }
         let body = TarHeader(name: key + suffix, size: sample.file.size)
         let metadata = TarHeader(name: key + TarSample.metadataSuffix, size: sample.metadata.count)
         let seconds = Int(WallClockInstant.now().milliseconds / 1_000)
-        if withheld == nil {
-            withheld = (body.block(modifiedAt: seconds), byteCount)
+        if pendingHeader == nil {
+            pendingHeader = (body.block(modifiedAt: seconds), byteCount)
             pad(TarHeader.blockBytes)
         } else {
             buffer += body.block(modifiedAt: seconds)
@@ -115,13 +116,13 @@ package final class TarFile {
 
     /// Makes the appended samples visible, and with `isDurable` syncs them.
     package func commit(isDurable: Bool) throws(SinkError) {
-        if let (block, offset) = withheld {
+        if let (block, offset) = pendingHeader {
             try access { () throws(Failure) in
                 try endArchive()
                 let count = unsafe pwrite(file.number, block, block.count, offset)
                 guard count == block.count else { throw Failure(count < 0 ? errno : EIO) }
             }
-            withheld = nil
+            pendingHeader = nil
             isSynced = false
             try watch?.noteWrite()
         }

@@ -42,13 +42,15 @@ final class PartTransfer: Sendable {
         return bytes < stagedBytesMin ? 2 : max(2, min(slots, 2 * slots * chunkBytes / bytes))
     }
 
-    /// - Parameter isNext: Whether all earlier parts are published, so that a single chunk gains nothing.
-    func stage(_ files: SealedPart.Prepared, in directory: String, isNext: Bool, mayExist: Bool) async throws
+    /// - Parameter isFirstInQueue: Whether all earlier parts are published. A single chunk then gains
+    ///   nothing.
+    func stage(_ files: SealedPart.Prepared, in directory: String, isFirstInQueue: Bool, mayExist: Bool)
+        async throws
         -> Staged
     {
         let (file, size) = try open(files.object)
         let isChunked =
-            !mayExist && size > (isNext ? Self.chunkBytes : Self.stagedBytesMin)
+            !mayExist && size > (isFirstInQueue ? Self.chunkBytes : Self.stagedBytesMin)
             && !refusesChunks.load(ordering: .relaxed)
         let content = try await FileSlice.read(
             file, 0..<size, needsMD5: !isChunked, onPiece: client.noteProgress)

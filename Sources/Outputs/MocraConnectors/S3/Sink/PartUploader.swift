@@ -350,10 +350,10 @@ final class PartUploader: Sendable {
 
     private func stage(_ part: SealedPart, _ files: SealedPart.Prepared) async {
         let number: Int = part.number
-        let isNext = state.withLock { $0.queue.first?.number == number }
+        let isFirstInQueue = state.withLock { $0.queue.first?.number == number }
         do {
             let staged = try await transfer.stage(
-                files, in: names.directory, isNext: isNext, mayExist: part.mayExist)
+                files, in: names.directory, isFirstInQueue: isFirstInQueue, mayExist: part.mayExist)
             change { $0.staged[number] = .success(staged) }
         } catch {
             change { $0.staged[number] = .failure(error) }

@@ -2,7 +2,7 @@ import MocraEngine
 import MocraFastPath
 
 /// Which links a crawl or a map accepts. The node's own filters apply as well.
-struct LinkRules: Sendable {
+struct ScrapeLinkFilter: Sendable {
     static let patternsMax = 100
     /// How long the caller's patterns may search the links of one page, on a loop that other runs share.
     private static let searchMsMax = 5_000
