@@ -67,6 +67,7 @@ struct RunWiring: Sendable {
         -> [any Feature]
     {
         let usage = UsageGate(context, options)
+        let applications = try Applications(context, options)
         let all: [(any Feature)?] = [
             ListStage(context),
             BareDomainStage(context),
@@ -94,6 +95,7 @@ struct RunWiring: Sendable {
             NoindexStage(context),
             Traps(context),
             PageValueStage(context),
+            applications,
             WasteWatch(context),
             UsageOutput(usage),
             SitemapOrder(context),

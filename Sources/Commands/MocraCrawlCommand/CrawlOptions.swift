@@ -64,6 +64,15 @@ extension CrawlCommand {
                 credentials.
                 """)
         var oneHop: Bool = false
+        @Flag(
+            help: "Fetch only the site's documents: leave out edit forms, histories, sorted views and copies."
+        )
+        var documents: Bool = false
+        @Option(
+            help: ArgumentHelp(
+                "With --documents, know the applications of this file instead of the built-in ones, or none.",
+                valueName: "none|file"))
+        var profile: String?
         @Option(
             help: ArgumentHelp(
                 "Send no request to the domains in this file, or their subdomains. Changes to the file apply"

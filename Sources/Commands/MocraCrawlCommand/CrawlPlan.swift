@@ -129,6 +129,9 @@ package struct CrawlPlan: Codable, Equatable {
         config = config.map(local)
         caFile = caFile.map(local)
         identity = identity.map(local)
+        if let path = self[option: "profile"], FrontierConfiguration.isProfileFile(path) {
+            self[option: "profile"] = local(path)
+        }
         changeLists(local)
     }
 

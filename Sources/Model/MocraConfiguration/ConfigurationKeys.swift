@@ -318,6 +318,14 @@ extension EngineConfiguration {
             .boolean(\.frontier.takesOneHop),
             "In a site crawl, also fetch linked pages beyond the scope, without following their links."),
         ConfigurationKey(
+            "frontier.documents", .run(job: .any, api: false, version: 9, widens: .never),
+            .boolean(\.frontier.wantsDocuments),
+            "In a site crawl, leave out views, tools and copies. Resume with false to fetch them."),
+        ConfigurationKey(
+            "frontier.profile", .run(job: .towards("none"), api: false, version: 9, widens: .never),
+            .text(\.frontier.profile, lengthMax: 4_096),
+            "The applications that frontier.documents knows: \"auto\", \"none\" or a file of profiles."),
+        ConfigurationKey(
             "frontier.block_lists", .node, .texts(\.frontier.blockLists, lengthMax: 4_096),
             "Files of domains that get no request: plain, hosts, AdGuard or dnsmasq. Changes apply at once."),
         ConfigurationKey(

@@ -200,6 +200,12 @@ public struct FrontierConfiguration: Sendable, Equatable {
     public var followedActions: [String] = []
     /// Whether a site crawl fetches the pages beyond its scope that it links to.
     package var takesOneHop: Bool = false
+    /// Whether a site crawl leaves out the URLs that are no documents.
+    package var wantsDocuments: Bool = false
+    /// The profiles for `wantsDocuments`: `builtInProfiles`, `noProfiles` or the path of a file.
+    package var profile: String = FrontierConfiguration.builtInProfiles
+    package static let builtInProfiles: String = "auto"
+    package static let noProfiles: String = "none"
     /// Files of domains that get no request, with their subdomains. They are read again when they change.
     public var blockLists: [String] = []
     /// Whether links with `rel=nofollow` are followed.
@@ -221,6 +227,10 @@ public struct FrontierConfiguration: Sendable, Equatable {
             "tracking_parameters": .trackingParameters, "query_order": .queryOrder,
             "trailing_slash": .trailingSlash,
         ]
+    }
+
+    package static func isProfileFile(_ value: String) -> Bool {
+        value != builtInProfiles && value != noProfiles
     }
 
     /// The rules that `canonicalize` names.

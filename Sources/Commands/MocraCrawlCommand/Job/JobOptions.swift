@@ -57,6 +57,12 @@ extension JobOption {
         JobOption(
             "one-hop", .flag(\.plan.takesOneHop.isOn), key: "frontier.one_hop",
             notWith: ["list", "module", "spider"]),
+        JobOption("documents", sets: "frontier.documents", notWith: ["list", "module", "spider"]) {
+            $0.scope.documents
+        },
+        JobOption("profile", sets: "frontier.profile", notWith: ["list", "module", "spider"]) {
+            $0.scope.profile
+        },
         JobOption("follow-actions", sets: "frontier.follow_actions") { $0.scope.followActions },
         // Earlier block lists stay in force, so that omitting one by mistake never unblocks its domains.
         JobOption("block-list", .texts(\.plan.blockLists.orEmpty), .adds),
