@@ -428,7 +428,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         if summary.outcome == .suspended, summary.progress.suspended > 0 {
             Terminal.printError("decide with: mocra suspensions --state \(path)")
         }
-        if summary.outcome != .completed {
+        if summary.outcome != .completed, !summary.hasOnlyWasteLeft {
             var more = ""
             if summary.outcome == .limited(.maxPages) {
                 let limit = plan.maxPages.flatMap { Int($0) } ?? (try? plan.settings())?.frontier.maxPages

@@ -70,7 +70,7 @@ extension CrawlCommand {
         var documents: Bool = false
         @Option(
             help: ArgumentHelp(
-                "With --documents, know the applications of this file instead of the built-in ones, or none.",
+                "Know the web applications in this file too, or with none, not even the built-in ones.",
                 valueName: "none|file"))
         var profile: String?
         @Option(

@@ -46,7 +46,7 @@ extension CrawlPlan {
         }
     }
 
-    /// Refuses an unusable identity, and a purpose that would keep a link check from reading pages.
+    /// Refuses an unusable identity, and settings that would keep a link check from reading pages.
     func checkIdentityAndPurposes(_ configuration: EngineConfiguration) throws(ExitError) {
         do throws(IdentityError) {
             _ = try RequestSigner.open(configuration.identity)
@@ -58,9 +58,21 @@ extension CrawlPlan {
             throw ExitError(ExitError.wrongUse, "--purpose needs a value: ai-train, ai-input or search")
         }
         try checkKeepsNoindex(under: configuration.usage)
+        try checkDocuments(configuration.frontier)
         guard configuration.usage.purposes.isEmpty || !checksLinks else {
             throw ExitError(
                 ExitError.wrongUse, "--check-links must read every page: omit --purpose and usage.purpose")
+        }
+    }
+
+    private func checkDocuments(_ settings: FrontierConfiguration) throws(ExitError) {
+        guard !settings.wantsDocuments || !checksLinks else {
+            throw ExitError(ExitError.wrongUse, "--check-links must see every page: omit --documents")
+        }
+        do throws(FileFaults) {
+            try ProfileFile.check(settings.profile)
+        } catch {
+            throw ExitError(ExitError.wrongUse, "--profile \(error)")
         }
     }
 

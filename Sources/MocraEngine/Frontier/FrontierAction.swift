@@ -39,6 +39,26 @@ enum ModuleGate: Sendable, Equatable {
     case shut
 }
 
+/// Decides whether a link is fetched now, when its turn comes for the first fetch. It must not call the lane.
+protocol TurnReview<Payload>: AnyObject {
+    associatedtype Payload: Sendable
+
+    /// - Parameter isHostBusy: Whether other pages of its host are leased.
+    func turn(of id: RequestID, _ entry: RequestEntry<Payload>, isHostBusy: Bool) -> Turn<Payload>
+}
+
+/// What becomes of a link whose turn has come.
+enum Turn<Payload: Sendable>: Sendable {
+    /// - Parameter isWasteful: Whether its host has only URLs left that were put behind its others.
+    case fetch(isWasteful: Bool)
+    /// It goes behind the URLs of this priority. With nil it goes behind the buffered ones of its own
+    /// priority and depth, and its row stays as it is.
+    case later(Payload, priority: Int?)
+    /// Its host pauses for a moment.
+    case wait
+    case skip(SkipReason)
+}
+
 /// The cause of a retry. Each cause has its own count.
 enum RetryCause: Sendable, Equatable {
     case target

@@ -24,8 +24,6 @@ struct FrontierLimits: Sendable, Equatable {
     /// The total timeout of a fetch of robots.txt. Units: milliseconds.
     var robotsTimeoutMs = RobotsQueueMachine.timeoutMs
     var guardsTraps = true
-    /// Whether a store moves the URLs that `WasteMachine` names behind their host's others.
-    var demotesWaste: Bool = false
     /// The loop's connections, which size the working set; nil schedules all hosts round robin.
     var poolSize: Int?
     var loopShare = LoopShare.whole

@@ -43,7 +43,6 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// Stored requests that a module's rate limit has postponed, so that the pager can load others.
     private(set) var sentAway: [Payload] = []
     private(set) var admission: AdmissionRules
-    var waste: WasteMachine = WasteMachine()
     var sites: SiteMachine
     /// Nil without a per-address limit.
     let places: AddressLimiters?
@@ -208,15 +207,18 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
 
     // MARK: What next
 
-    /// The most requests that one call postpones for their module, so that the lane can do other work.
+    /// The most requests that one call postpones or puts back, so that the lane can do other work.
     private static var sentAwayMax: Int { 1_000 }
 
     /// The next action at `now`. The caller repeats this until it gets `.wait` or `.idle`.
     ///
-    /// - Parameter gate: Whether a request's module lets it go when its host is ready. Nil allows all.
-    mutating func next(at now: LoopInstant, gate: ((Payload, _ isFetch: Bool) -> ModuleGate)? = nil)
-        -> FrontierAction
-    {
+    /// - Parameters:
+    ///   - review: Decides about a link before its first fetch. Nil fetches all.
+    ///   - gate: Whether a request's module lets it go when its host is ready. Nil allows all.
+    mutating func next(
+        at now: LoopInstant, reviewing review: (any TurnReview<Payload>)? = nil,
+        gate: ((Payload, _ isFetch: Bool) -> ModuleGate)? = nil
+    ) -> FrontierAction {
         var sentAway = 0
         latest = now
         expireVisits(at: now)
@@ -251,15 +253,22 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             case .waits: continue
             }
             let step = hosts[host].next(at: now, table)
-            if case .fetch(let id)? = step, demote(id) { return .setAside(id) }
-            if let gate, let step, let action = sendAway(step, of: host, gate) {
-                if case .setAside = action { return action }
+            var isWasteful = false
+            var diversion: FrontierAction?
+            if let review, case .fetch(let id)? = step, table[id].isJudged {
+                let turn = review.turn(of: id, table[id], isHostBusy: workingSet.hasLeases(host))
+                if case .fetch(true) = turn { isWasteful = true }
+                diversion = divert(id, turn, at: now)
+            }
+            if diversion == nil, let gate, let step { diversion = sendAway(step, of: host, gate) }
+            if let diversion {
+                guard case .wait = diversion else { return diversion }
                 sentAway += 1
                 if sentAway == Self.sentAwayMax { return .wait(until: now.advanced(byMs: 1)) }
                 continue
             }
-            if case .fetch(let id)? = step {
-                workingSet.fetched(host, isWasteful: table[id].isDemoted && limits.demotesWaste, at: now)
+            if case .fetch? = step {
+                workingSet.fetched(host, isWasteful: isWasteful, at: now)
             } else if places != nil {
                 hosts[host].address.keepPlace()
             }
@@ -298,19 +307,31 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         }
     }
 
-    /// Undoes the fetch of a wasteful URL, and leases it so that the store can queue it again further back.
-    private mutating func demote(_ id: RequestID) -> Bool {
-        guard limits.demotesWaste, seenElsewhere, table[id].priority == 0, table[id].isJudged,
-            waste.demotes(table[id].url)
-        else { return false }
+    /// Undoes a fetch that is not to happen now. Returns nil if it is, and `wait` if it stays queued.
+    private mutating func divert(_ id: RequestID, _ turn: Turn<Payload>, at now: LoopInstant)
+        -> FrontierAction?
+    {
         let host = table[id].host
+        var action = FrontierAction.wait(until: now)
+        switch turn {
+        case .fetch: return nil
+        case .skip(let reason): action = .skip(id, reason)
+        case .wait: hosts[host].targetTurnAt = max(hosts[host].targetTurnAt, now.advanced(byMs: 20))
+        case .later(let payload, let priority):
+            table[id].subject = RequestSubject(table[id].url, parent: table[id].subject.parent, payload)
+            table[id].priority = priority ?? table[id].priority
+            table[id].awaitsDemotion = seenElsewhere && priority != nil
+            if table[id].awaitsDemotion { action = .setAside(id) }
+        }
         hosts[host].takeBack(isFirst: true)
         if places != nil { hosts[host].address.keepPlace() }
+        if case .wait = action {
+            hosts[host].enqueue(record(id), origin: table[id].origin)
+        } else {
+            lease(id)
+        }
         reschedule(host)
-        table[id].priority = WasteMachine.demotedPriority
-        table[id].awaitsDemotion = true
-        lease(id)
-        return true
+        return action
     }
 
     /// Undoes a step that the module's gate refuses. Returns nil if the gate is open.

@@ -72,8 +72,6 @@ struct RequestEntry<Payload: Sendable>: Sendable {
     /// Whether the trap guard may refuse it. Seeds and requests that were already attempted are exempt.
     var isJudged: Bool { starts == 0 && depth > 0 }
 
-    var isDemoted: Bool { priority == WasteMachine.demotedPriority }
-
     var tries: RequestTries {
         RequestTries(
             starts: starts, retries: retries, localRetries: localRetries, moduleRetries: moduleRetries)

@@ -14,6 +14,8 @@ package enum SeedEntries: Sendable {
 /// Crawls everything that is reachable from the seed URLs, on the hosts in scope.
 public struct SiteModule: Module {
     public static let name = "site"
+    /// The `TaskRules.requestsVariant` of a crawl that reads its seeds' sitemaps.
+    static let sitemapsVariant: String = "sitemaps"
 
     private let starts: [WebURL]
     private var streamedSeeds: StreamedSeeds?
@@ -117,7 +119,7 @@ extension SiteModule: SeededModule {
         rules.streamedSeeds = streamedSeeds
         rules.domainRanks = ranks
         rules.duplicates = features?.content?.duplicates.map(DuplicateIndex.init)
-        if usesSitemaps { rules.requestsVariant = "sitemaps" }
+        if usesSitemaps { rules.requestsVariant = Self.sitemapsVariant }
         return rules
     }
 }

@@ -139,18 +139,22 @@ package final class StoredRun: Sendable {
     private func history(_ url: WebURL, _ module: String, _ row: SeenRow) throws(StoreError) -> URLHistory {
         var last = row.lastLog
         var (isDeferred, isDemoted) = (false, false)
+        var note: LinkNote?
         let fate: URLHistory.Fate
         switch row.fate {
         case .done: fate = .done
         case .filtered(let reason):
-            (fate, isDeferred) = (.filtered(reason), try queue.isDeferred(url, for: reason))
+            let deferred: Request? = try queue.deferred(url, for: reason)
+            (fate, isDeferred) = (.filtered(reason), deferred != nil)
+            if reason == .filter { note = deferred.flatMap(LinkNote.init) }
         case .dead(let kind): fate = .dead(kind)
         case .queued(let order, let keyDepth, let sequence):
             let key = FrontierKey(
                 host: frontier.layout.hostKey(url.host), order: order, depth: keyDepth, sequence: sequence)
             let queued = try frontier.queuedRow(key)
             last = queued?.lastLog ?? last
-            isDemoted = queued?.priority == WasteMachine.demotedPriority && queued?.request.priority == 0
+            isDemoted =
+                queued.map { LinkNote.Tier.demoted ~= $0.priority && $0.request.priority == 0 } ?? false
             let hold = frontier.isIndexed ? try HostQueue.stored(key.host, in: store)?.hold : nil
             isDeferred = hold != nil
             fate =
@@ -171,6 +175,12 @@ package final class StoredRun: Sendable {
             last = fetch.previousLog
         }
         history.cause = SkipCause.of(history, frontier.counts.counters.rules)
+        if let exclusion = note?.exclusion(of: url),
+            !SkipCause.isByPattern(url, frontier.counts.counters.rules)
+        {
+            history.cause = "--documents left out \(exclusion.subject): \(exclusion.cause)"
+            history.isLeftOut = true
+        }
         return history
     }
 

@@ -140,11 +140,7 @@ extension CrawlWarning {
         CrawlWarning("login_rejected", at: url)
     }
 
-    static func filterCombinations(_ url: WebURL, count: Int) -> CrawlWarning {
-        CrawlWarning(
-            "filter_combinations", subject: "\(url.host)\(url.path)", count: count, example: url.href,
-            cause: "combinations of query parameters multiply the URLs of this page without new content")
-    }
+    static let leftOutCode: String = "left_out"
 
     static func selectorFailed(_ url: WebURL, reason: String) -> CrawlWarning {
         CrawlWarning(

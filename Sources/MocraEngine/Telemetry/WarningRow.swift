@@ -6,6 +6,8 @@
 /// ```
 enum WarningRow {
     static let prefix = "warning"
+    /// Notes of earlier versions, which would count as possible losses now that they have no row.
+    private static let retiredCodes: Set<String> = ["filter_combinations", "noindex_pattern"]
 
     static func key(_ warning: CrawlWarning) -> [UInt8] { Array("\(prefix)/".utf8) + name(warning).bytes }
 
@@ -22,6 +24,7 @@ enum WarningRow {
         try store.scanMeta(prefix) { _, value throws(RowError) in
             var reader = RowReader(value)
             let (code, subject) = (try reader.text(), try reader.text())
+            if retiredCodes.contains(code) { return true }
             guard let severity = CrawlWarning.Severity(rawValue: try reader.text()) else {
                 throw RowError(reason: "unknown severity", offset: reader.offset)
             }

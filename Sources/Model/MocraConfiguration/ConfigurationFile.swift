@@ -23,6 +23,11 @@ package struct ConfigurationFile: Sendable {
         try self.init(name: path, isYAML ? .yaml : .toml, Array(file.text.utf8))
     }
 
+    /// Parses TOML that is part of the program.
+    package init(name: String, toml: String) throws(FileFaults) {
+        try self.init(name: name, .toml, Array(toml.utf8))
+    }
+
     enum Language: Sendable { case toml, yaml }
 
     /// Parses `bytes`, and throws `FileFaults` for the first syntax error.

@@ -281,7 +281,7 @@ extension EngineConfiguration {
                 $0.frontier.strategy = $1 == FrontierStrategy.best.rawValue ? .best : .breadth
             },
             "Order of URLs with equal priority: lowest depth first (\"breadth\") or discovery order"
-                + " (\"best\")."),
+                + " (\"best\"). Unless it is set, a site crawl fetches likely documents first."),
         ConfigurationKey(
             "frontier.canonicalize", .run(job: .any, api: false, version: 1, widens: .never),
             .texts(\.frontier.canonicalize, lengthMax: 32, .names(FrontierConfiguration.rules.map(\.key))),
@@ -324,7 +324,7 @@ extension EngineConfiguration {
         ConfigurationKey(
             "frontier.profile", .run(job: .towards("none"), api: false, version: 9, widens: .never),
             .text(\.frontier.profile, lengthMax: 4_096),
-            "The applications that frontier.documents knows: \"auto\", \"none\" or a file of profiles."),
+            "The web applications that a site crawl knows: \"auto\", \"none\", or a file of profiles."),
         ConfigurationKey(
             "frontier.block_lists", .node, .texts(\.frontier.blockLists, lengthMax: 4_096),
             "Files of domains that get no request: plain, hosts, AdGuard or dnsmasq. Changes apply at once."),

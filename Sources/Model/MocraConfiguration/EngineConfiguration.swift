@@ -186,7 +186,11 @@ public struct FrontierConfiguration: Sendable, Equatable {
         set { explicitMemoryBudgetMb = newValue }
     }
     var explicitMemoryBudgetMb: Int?
-    public var strategy = FrontierStrategy.breadth
+    /// Until it is set, a site crawl fetches likely documents first.
+    public var strategy = FrontierStrategy.breadth {
+        didSet { isStrategySet = true }
+    }
+    package private(set) var isStrategySet: Bool = false
     /// Regular expressions. A discovered URL must match one of `include`, unless that is empty, and none of
     /// `exclude`.
     public var include: [String] = []

@@ -52,6 +52,7 @@ struct ConfigurationTests {
             ("download_config.public_headers", "-", nil), ("crawler.allow_empty", "false", nil),
             ("frontier.include_lists", "-", nil), ("frontier.exclude_lists", "-", nil),
             ("frontier.drop_parameters", "-", nil), ("frontier.one_hop", "false", nil),
+            ("frontier.documents", "false", nil), ("frontier.profile", "auto", nil),
             ("crawler.task_max_errors", "100", nil), ("crawler.module_max_errors", "20", nil),
             ("crawler.module_locker_ttl", "60", "s"),
             ("channel_config.capacity", "1024", nil), ("channel_config.backend", "memory", nil),
@@ -87,6 +88,8 @@ struct ConfigurationTests {
         let isCap: Bool = name == "download_config.max_response_size"
         var expected = EngineConfiguration()
         if isCap { expected.download.responseSizeBytes = expected.download.fetch.maxResponseSizeBytes }
+        // A strategy that is given holds against the order of likely documents.
+        if name == "frontier.strategy" { expected.frontier.strategy = .breadth }
         #expect(configuration == expected)
         #expect(configuration.download.capsResponses == isCap)
     }
@@ -94,7 +97,7 @@ struct ConfigurationTests {
     @Test func `each expected configuration key is declared once, and no other`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
-        #expect(names.count == 202)
+        #expect(names.count == 204)
     }
 
     @Test(arguments: [("8Mbit", 1_000_000), ("1.5Mbit", 187_500), ("0.5MB", 500_000), ("1.2.3MB", nil)])

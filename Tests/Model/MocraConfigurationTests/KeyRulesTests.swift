@@ -20,7 +20,7 @@ import Testing
             + ["idle_stop_secs", "node_id", "task_concurrency"].map { "crawler." + $0 }
             + [
                 "exclude", "include", "canonicalize", "block_lists", "include_lists", "exclude_lists",
-                "drop_parameters", "one_hop", "follow_actions",
+                "drop_parameters", "one_hop", "follow_actions", "documents", "profile",
             ].map { "frontier." + $0 }
         #expect(open.symmetricDifference(ofSections.subtracting(closed)) == [])
     }
@@ -29,7 +29,7 @@ import Testing
         #expect(
             Self.names { $0.job == .any } == [
                 "frontier.strategy", "frontier.canonicalize", "frontier.strip_session_ids",
-                "frontier.merge_mirrors",
+                "frontier.merge_mirrors", "frontier.documents",
                 "frontier.one_hop", "download_config.warc_bodies", "download_config.warc_languages",
                 "download_config.enable_session", "csv.escape_formulas", "crawler.allow_empty",
             ])

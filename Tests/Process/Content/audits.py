@@ -108,9 +108,9 @@ def test_an_audit_does_not_advise_excluding_noindex_pages(lab: Lab) -> None:
     hidden = "<meta name=robots content=noindex>"
     pages = {f"/index.php?title={n}&action=edit": article(f"page {n}", hidden) for n in range(60)}
     site = Site(lab, pages | {"/": links(*pages)})
-    assert "noindex_pattern" in warnings(crawl(lab, site, "--no-state")[1])
-    assert "noindex_pattern" in warnings(crawl(lab, site, "--changes")[1])
-    assert "noindex_pattern" not in warnings(crawl(lab, site, "--no-state", "--keep-noindex")[1])
+    assert "wasted_requests" in warnings(crawl(lab, site, "--no-state")[1])
+    assert "wasted_requests" in warnings(crawl(lab, site, "--changes")[1])
+    assert "wasted_requests" not in warnings(crawl(lab, site, "--no-state", "--keep-noindex")[1])
 
 
 def test_a_purpose_refuses_keep_noindex(lab: Lab) -> None:

@@ -21,7 +21,7 @@ OF_THE_COMMAND = {"quiet", "json", "job", "print-job", "submit", "key-file", "ac
 OF_THE_COMMAND |= {"resume", "ignore-move", "name", "strict"}
 # On this site, these give the rows and requests of a plain crawl.
 WITHOUT_VISIBLE_EFFECT = {"delay", "concurrency", "max-time", "allow-private", "max-bandwidth", "render"}
-WITHOUT_VISIBLE_EFFECT |= {"rotate-time", "rotate", "patience", "allow-empty"}
+WITHOUT_VISIBLE_EFFECT |= {"rotate-time", "rotate", "patience", "allow-empty", "documents", "profile"}
 
 
 class Site:
@@ -95,7 +95,7 @@ def samples(lab, site):
         **{"depth": "1", "max-pages": "1", "max-time": "5m", "select": "h=css:h1::text", "rotate": "1kB"},
         **{"rotate-time": "1h", "content": "markdown", "delay": "30", "concurrency": "1", "robots": "ignore"},
         **{"header": "X-Test: 1", "cookie": "a=b", "render": "never", "purpose": "ai-train"},
-        **{"public-header": "X-Test", "follow-actions": "/logout"},
+        **{"public-header": "X-Test", "follow-actions": "/logout", "profile": "none"},
         **{"include-glob": "/one", "exclude-glob": "/on*"},
         **{"user-agent": "sample/1.0", "max-bandwidth": "10MB", "set": "frontier.max_pages_per_host=1"},
         **{"spider-arg": "a=b", "spider-setting": "A=b", "spider-workers": "2", "spider-resume": "stop"},

@@ -1,7 +1,6 @@
 """Order, blocks, budgets and shared rate limits."""
 
 import json
-import re
 import threading
 import time
 
@@ -174,11 +173,7 @@ def test_pages_without_items_come_last_and_are_reported(lab):
     assert len(paths) == len(set(paths)) == 80 and len(web.pages("signal.test")) == 20
     # An idle host fetches an action while it waits for the next article's commit. That action is held.
     assert paths.index("/wiki/19") < 50, paths
-    pattern = warning(summary, "noindex_pattern")["remedy"].split("'")[1]
-    assert not re.search(pattern, "http://other.test/index.php?title=1&action=edit")
-    web.requests.clear()
-    web.crawl(web.url("wiki.test", "/wiki/0"), "--no-state", "--exclude", pattern)
-    assert len(web.pages()) == 20
+    assert "--documents" in warning(summary, "wasted_requests")["remedy"]
 
 
 def test_nofollow_on_links_and_on_a_seed(lab):

@@ -1,7 +1,6 @@
 """Nothing fails quietly."""
 
 import gzip
-import itertools
 import json
 import re
 
@@ -73,21 +72,3 @@ class Reports(Case):
     def test_empty_json_array(self):
         run = self.scrape(self.site(lambda request: page("")), LIST, "-o", "-", "--output-array")
         self.assertEqual(json.loads(run.output), [])
-
-    def test_filter_combinations(self):
-        filters = {"color": "rgb", "size": "sml", "sort": "ad"}
-
-        def shop(request, is_repetitive):
-            if request.path != "/":
-                return page("A product")
-            choices = [{**request.query, name: value} for name, values in filters.items() for value in values]
-            targets = ["/?" + "&".join(map("=".join, sorted(choice.items()))) for choice in choices]
-            targets += [f"/product/{0 if is_repetitive else next(numbers)}"]
-            return page("".join(f'<a href="{target}">link</a>' for target in targets))
-
-        numbers = itertools.count()
-        for is_repetitive, warnings in [(True, ["filter_combinations"]), (False, [])]:
-            site = self.site(lambda request, flag=is_repetitive: shop(request, flag))
-            run = self.crawl(site.url)
-            self.assertEqual(run.warnings, warnings, run.log)
-            self.assertEqual(sum(request.path == "/" for request in site.seen), 48)

@@ -38,7 +38,7 @@ struct RunFollower {
             throw ExitError(ExitError.failed, "run \(id) failed: \(HumanText.printable(record.reason ?? ""))")
         }
         submission.report(summary)
-        if !submission.isQuiet, case .limited(let limit) = summary.outcome {
+        if !submission.isQuiet, !summary.hasOnlyWasteLeft, case .limited(let limit) = summary.outcome {
             let more =
                 switch limit {
                 case .maxPages: "--max-pages \(2 * summary.pages)"

@@ -36,8 +36,9 @@ struct HostMachine: Sendable {
     var groupTurnAt: LoopInstant = LoopInstant(nanoseconds: 0)
     /// The latest turn that its module's rate limit has given to one of its requests.
     var moduleTurnAt: LoopInstant = LoopInstant(nanoseconds: 0)
-    /// The host at which its last redirect may still wait (`RedirectBacklog`), and when to look again.
+    /// The host at which its last redirect may still wait (`RedirectBacklog`).
     var redirectedTo: String?
+    /// When to look again at a page that waits for that host, or for a `TurnReview`.
     var targetTurnAt: LoopInstant = LoopInstant(nanoseconds: 0)
     /// Its pages and redirects, up to `FailureBudget.provenPages`.
     var served: UInt8 = 0

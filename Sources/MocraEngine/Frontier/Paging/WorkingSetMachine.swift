@@ -158,6 +158,8 @@ struct WorkingSetMachine: Sendable {
         hosts[host].dueAt = instant.map { max($0, min(now, hosts[host].dueAt ?? now)) }
     }
 
+    func hasLeases(_ host: Int) -> Bool { hosts[host].leased > 0 }
+
     /// A queued request was leased.
     mutating func leased(_ host: Int) { hosts[host].leased += 1 }
 

@@ -128,8 +128,9 @@ package struct DeferredURLs {
         }
         // Their nodes may have been removed in the meantime.
         batch.delete(.meta, LostNodes.key)
-        if reason == .trap {
-            for warning in frontier.counts.counters.warnings.remove(code: CrawlWarning.trapCode) {
+        if reason == .trap || reason == .excluded {
+            let code: String = reason == .trap ? CrawlWarning.trapCode : CrawlWarning.leftOutCode
+            for warning in frontier.counts.counters.warnings.remove(code: code) {
                 batch.delete(.meta, WarningRow.key(warning))
             }
         }

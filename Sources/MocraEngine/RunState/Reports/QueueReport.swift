@@ -129,16 +129,17 @@ package struct QueueReport: Sendable {
         return found
     }
 
-    /// Whether the run keeps a skipped URL, and so fetches it once the reason is gone.
-    func isDeferred(_ url: WebURL, for skip: SkipReason) throws(StoreError) -> Bool {
-        guard let reason = DeferredURLs.Reason(skip) else { return false }
+    /// The request of a skipped URL, if the run keeps it, and so fetches it once the reason is gone.
+    func deferred(_ url: WebURL, for skip: SkipReason) throws(StoreError) -> Request? {
+        guard let reason = DeferredURLs.Reason(skip) else { return nil }
         let host = frontier.layout.hostKey(of: url)
-        var isFound = false
+        var found: Request?
         try scan(reason, host...host) { _, value throws(RowError) in
-            isFound = try FrontierRow(value).request.url == url
-            return !isFound
+            let request: Request = try FrontierRow(value).request
+            if request.url == url { found = request }
+            return found == nil
         }
-        return isFound
+        return found
     }
 
     /// A range that has the keys of a domain's hosts.

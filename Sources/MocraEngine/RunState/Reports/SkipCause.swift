@@ -22,6 +22,10 @@ enum SkipCause {
         }
     }
 
+    static func isByPattern(_ url: WebURL, _ rules: RuleCounts) -> Bool {
+        pattern(refusing: url, rules) != nil
+    }
+
     /// Each pattern that has refused or accepted a URL has a count, even if the job no longer has it.
     private static func pattern(refusing url: WebURL, _ rules: RuleCounts) -> String? {
         func firstMatch(_ kind: RuleCount.Kind) -> String? {

@@ -31,6 +31,8 @@ package struct URLHistory: Sendable {
     var isDeferred: Bool = false
     /// Whether it was put behind its host's other URLs.
     var isDemoted: Bool = false
+    /// Whether `frontier.documents` has skipped it.
+    var isLeftOut: Bool = false
     /// Why it was skipped, if the run knows more than its `SkipReason` says.
     var cause: String?
     /// The URL's domain.
@@ -74,7 +76,7 @@ package struct URLHistory: Sendable {
         let spending = "pages fetched of \(name): \(HumanText.count(domain.pages))"
         switch fate {
         case .queued where isDemoted:
-            return "  deferred behind its host's other URLs: those like it gave copies or noindex pages"
+            return "  deferred behind its host's other URLs: those like it are views, copies or noindex pages"
         case .queued:
             return domain.weight.map { "  domains take turns by weight; \(spending), at weight \($0)" }
         case .filtered(.budget) where isDeferred:
@@ -85,6 +87,8 @@ package struct URLHistory: Sendable {
             return
                 "  deferred until mocra domains unblock or a change of the block list lifts the block, and"
                 + " the crawl runs or resumes"
+        case .filtered(.filter) where isLeftOut:
+            return "  deferred until the crawl resumes with --set frontier.documents=false"
         case .filtered(.filter) where isDeferred:
             return "  deferred until the crawl resumes with URL patterns that allow it"
         case .filtered(.trap) where isDeferred:

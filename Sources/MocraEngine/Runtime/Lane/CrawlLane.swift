@@ -308,14 +308,17 @@ import MocraFastPath
     private func chooseJob() -> Job? {
         if let input = helpers.inputs.next() { return .generate(input) }
         queue.frontier.holdsNewHosts = reachability.holdsNewHosts
+        let review = helpers.parts.pipeline.turn
         for _ in 0..<Self.skipsMax {
             if let (id, failure) = settler.unreported.popLast() { return .report(id, failure) }
             let now = LoopInstant.now()
             pacedTurn = nil
             let action =
                 context.politeness.hasModuleRates || context.errorWatch.holdsAny
-                ? queue.frontier.next(at: now) { self.gate($0.moduleIndex, isFetch: $1, at: now) }
-                : queue.frontier.next(at: now)
+                ? queue.frontier.next(at: now, reviewing: review) {
+                    self.gate($0.moduleIndex, isFetch: $1, at: now)
+                }
+                : queue.frontier.next(at: now, reviewing: review)
             if context.politeness.hasModuleRates { queue.stored?.pager.requestsPostponed(&queue.frontier) }
             switch action {
             case .fetch(let id) where queue.frontier.entry(id).subject.payload.request.has(.unfetched):

@@ -26,6 +26,7 @@ final class CandidateBuilder: Sendable {
     private let laneCount: Int
     private let defaultPriority: (@Sendable (PendingRequest) -> Int)?
     private let keepsBytes: Bool
+    private let ranksLinks: Bool
 
     /// - Parameter filteredLane: The lane whose hosts the seen filter knows. Nil if it knows all hosts, as
     ///   that of a store does.
@@ -38,6 +39,7 @@ final class CandidateBuilder: Sendable {
         laneCount = context.limits.laneCount
         defaultPriority = context.defaultPriority.callback
         keepsBytes = LinkShortcuts(context).arePossible
+        ranksLinks = context.plan.configuration.frontier.ranksLinks
     }
 
     /// The candidates for a page's requests and links.
@@ -283,6 +285,9 @@ final class CandidateBuilder: Sendable {
         if !urlRules.hasCurrentRows { pending.request.spelling = nil }
         var priority = pending.request.priority
         if let defaultPriority, priority == 0, !pending.isRedirect { priority = defaultPriority(pending) }
+        if ranksLinks, priority == 0, !pending.isRedirect, let note = LinkNote(pending.request) {
+            priority = note.priority(of: pending.request.url)
+        }
         var candidate = FrontierCandidate(
             url: pending.request.url, identity: identity, depth: depth,
             priority: Self.saturatingSum(priority, modules[pending.moduleIndex].priority),

@@ -4,6 +4,8 @@ import MocraFastPath
 ///
 /// Isolation: the lane that owns it, except for output stages.
 final class Pipeline {
+    /// A link's host is ready, and no budget has been charged.
+    var turn: (any TurnReview<PendingRequest>)?
     /// The page is leased, and nothing has been sent.
     var beforeFetch: [any FetchStage] = []
     var headers: [any HeaderStage] = []

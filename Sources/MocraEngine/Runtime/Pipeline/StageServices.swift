@@ -32,10 +32,6 @@ struct StageServices: Sendable {
         lane.use { change($0.statistics) }
     }
 
-    func updateWaste(_ change: @Sendable (inout WasteMachine) -> Int) -> Int {
-        lane.use { change(&$0.queue.frontier.waste) }
-    }
-
     func save(_ cookies: CookieChanges) { lane.use { $0.store?.durable.save(cookies) } }
 
     func stopRun() { lane.use { $0.control.stopRun() } }

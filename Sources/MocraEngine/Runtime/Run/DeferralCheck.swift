@@ -30,8 +30,10 @@ struct DeferralCheck: Sendable {
         var check = DeferralCheck(plan, rules, frontier)
         for reason in DeferredURLs.Reason.allCases where reason != .trap || !check.settings.trapGuard {
             let (key, digest) = (reason.checkKey, LogRow.key(check.digest(reason)))
-            // Pattern files may have had other contents since the last check.
-            let mayHaveChanged = reason == .excluded && check.filter.hasLists
+            // Files of patterns or profiles may have had other contents since the last check.
+            let mayHaveChanged =
+                reason == .excluded
+                && (check.filter.hasLists || FrontierConfiguration.isProfileFile(check.settings.profile))
             guard try frontier.store.value(.meta, key) != digest || mayHaveChanged else { continue }
             var hasRows = false
             try await DeferredURLs(frontier: frontier, reason: reason).requeue(writer, progress) {
@@ -39,7 +41,7 @@ struct DeferralCheck: Sendable {
                 hasRows = true
                 return try check.allows(url, deferredFor: reason)
             }
-            if hasRows || reason == .excluded && !check.filter.isEmpty {
+            if hasRows || reason == .excluded && (!check.filter.isEmpty || check.settings.wantsDocuments) {
                 try await writer.commit { $0.put(.meta, key, digest) }
             }
         }
@@ -54,7 +56,10 @@ struct DeferralCheck: Sendable {
         let text: String =
             switch reason {
             case .trap: "\(settings.trapGuard)"
-            case .excluded: "\(settings.include) \(settings.exclude)" + (filter.hasLists ? " and files" : "")
+            // The URLs that are no documents are queued again, and judged anew when their turn comes.
+            case .excluded:
+                "\(settings.include) \(settings.exclude)" + (filter.hasLists ? " and files" : "")
+                    + (settings.wantsDocuments ? " documents \(settings.profile)" : "")
             case .blocked: "\(rules.blocksDigest)"
             case .budget: "\(rules.budgetsDigest) \(budgets.map { $0 ?? -1 })"
             }

@@ -73,7 +73,6 @@ final class RunContext: Sendable {
             configuration, laneCount: laneCount, lifeCycle,
             obeysRobots: modules.indices.contains(where: politeness.obeysRobots),
             failsHostsEarly: !defaultOverrides.isEmpty,
-            demotesWaste: !plan.isStanding && modules.allSatisfy(\.followsAllLinks),
             isStanding: plan.isStanding)
         let storage: RunStorage =
             state.map { .persistent($0.durableRun(plan, options, coordinator), $0.board) }

@@ -18,7 +18,7 @@ final class RunLimits: Sendable {
 
     init(
         _ configuration: EngineConfiguration, laneCount: Int, _ lifeCycle: any RunLifeCycle,
-        obeysRobots: Bool, failsHostsEarly: Bool = false, demotesWaste: Bool = false, isStanding: Bool = false
+        obeysRobots: Bool, failsHostsEarly: Bool = false, isStanding: Bool = false
     ) {
         let (loops, share) = lifeCycle.loops(laneCount: laneCount, configuration)
         let resources = configuration.resources(loops: loops)
@@ -40,8 +40,7 @@ final class RunLimits: Sendable {
             robotsFetchesMax: max(1, workersMax / 4), robotsBorrowedMax: workersMax / 2,
             failsHostsEarly: failsHostsEarly, reopensHosts: isStanding,
             robotsTimeoutMs: min(RobotsQueueMachine.timeoutMs, configuration.download.fetch.timeoutMs),
-            // With a depth limit, the order decides which pages are within it.
-            guardsTraps: limits.trapGuard, demotesWaste: demotesWaste && limits.maxDepth == nil,
+            guardsTraps: limits.trapGuard,
             poolSize: poolSize, loopShare: share,
             hasOwnBackoff: configuration.policy.overrides.contains { $0.backoff != nil })
         moduleTimeoutMs = configuration.crawler.moduleTurnMs

@@ -2,29 +2,15 @@ import MocraFastPath
 
 /// Notices parts of a site that generate URLs without new content.
 final class Traps: Feature {
-    private let guardsTraps: Bool
-
-    /// Nil if all modules are lists, which follow no links.
+    /// Nil without the trap guard, and if all modules are lists, which follow no links.
     init?(_ context: FeatureContext) {
-        guard !context.modules.allSatisfy(\.isList) else { return nil }
-        guardsTraps = context.limits.frontier.guardsTraps
+        guard context.limits.frontier.guardsTraps, !context.modules.allSatisfy(\.isList) else { return nil }
     }
 
     func addStages(to pipeline: Pipeline) {
-        pipeline.document.append(FilterStage())
-        guard guardsTraps else { return }
         let stage = TrapStage()
         pipeline.document.append(stage)
         pipeline.verdict.append(stage)
-    }
-}
-
-private final class FilterStage: ResponseStage {
-    private var watch: FilterWatch = FilterWatch()
-
-    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-        if let warning = watch.read(response) { attempt.services.count { $0.warn(warning) } }
-        return .next
     }
 }
 

@@ -37,10 +37,11 @@ extension WarningCode {
             remedy: "inspect the file with mocra fetch",
             see: "guides/crawl.md#seeds-and-sitemaps"),
         WarningCode(
-            "filter_combinations", .note,
-            cause: "combinations of query parameters multiply a page's URLs without new content. They are"
-                + " still fetched",
-            remedy: "--exclude the filter parameters"),
+            "left_out", .note,
+            cause:
+                "--documents left out the views or lists that a profile knows, or a pattern of noindex pages",
+            remedy: "to fetch them, resume with --set frontier.documents=false",
+            see: "guides/documents.md#what-is-left-out"),
         WarningCode(
             "growing_url", .note,
             cause: "URLs grew from link to link beyond 2,048 bytes",
@@ -101,10 +102,10 @@ extension WarningCode {
             remedy: "to fetch both, crawl again with --set frontier.merge_mirrors=false",
             see: "guides/open-crawls.md#which-pages-come-first"),
         WarningCode(
-            "noindex_pattern", .note,
-            cause: "every page with such a URL has a noindex directive, and gave no item",
-            remedy: "skip them with --exclude '…'",
-            see: "guides/open-crawls.md#which-pages-come-first"),
+            "wasted_requests", .note,
+            cause: "many requests went to noindex pages or to an application's views",
+            remedy: "crawl with --documents, which leaves such URLs out",
+            see: "guides/documents.md"),
         WarningCode(
             "out_of_scope", .note, isRoutine: true,
             cause: "links led to other hosts, of which the top five are listed; or the seed of a link"

@@ -125,7 +125,7 @@ struct ItemSource: Sendable {
         guard RepeatedRequest.isLasting(request), HistoryPass.mayBeConditional(request),
             request.headers.isEmpty, listsPages || Redaction.text(request.url.href) == request.url.href
         else { return false }
-        if request.meta.isEmpty { return true }
+        if request.meta.keys.allSatisfy({ $0 == LinkNote.key }) { return true }
         let history = PaginationHistory(request.meta)
         let known: [String: String] = history.meta
         return !history.countsRows && !history.usesGet && !history.isProbe

@@ -1,0 +1,63 @@
+import MocraFastPath
+
+/// The parts of a link's pattern that come from its URL.
+extension WebURL {
+    /// The kinds of the path's segments with their extensions, and the names of the parameters, as in
+    /// `/*/9/*.php?action&title`.
+    var patternShape: String {
+        let kinds: [String] = path.split(separator: "/", omittingEmptySubsequences: false).map { segment in
+            if segment.isEmpty { return "" }
+            if segment.utf8.allSatisfy(ASCII.isDigit) { return "9" }
+            guard let dot = segment.lastIndex(of: "."), 2...5 ~= segment[dot...].utf8.count else {
+                return "*"
+            }
+            return "*" + segment[dot...]
+        }
+        let names: [Substring] = Set(queryParameters.map(\.name)).sorted()
+        return kinds.joined(separator: "/") + (names.isEmpty ? "" : "?" + names.joined(separator: "&"))
+    }
+
+    /// A pattern that means the same on many hosts: the names of the parameters, a wiki namespace such as
+    /// `Special:`, or an index file. Nil for an ordinary path.
+    var commonPattern: UInt64? {
+        guard query == nil else { return queryParameters.reduce(1 as UInt64) { $0 &+ $1.name.stableHash } }
+        let path: Substring = self.path
+        let colon = path.utf8.firstIndex(of: UInt8(ascii: ":"))
+        guard let slash = path.utf8[..<(colon ?? path.endIndex)].lastIndex(of: UInt8(ascii: "/")) else {
+            return nil
+        }
+        let name: Substring = path[path.utf8.index(after: slash)..<(colon ?? path.endIndex)]
+        return colon != nil || name.utf8.starts(with: "index.".utf8) ? name.stableHash : nil
+    }
+}
+
+/// Tells the URLs that are about one page, as its tools are, from those that may be about something else.
+struct PageSubject {
+    private let path: Substring
+    private let parameters: Set<Substring>
+    /// The words of the page's first value or last segment. Empty unless they have a letter.
+    private let name: [Substring]
+
+    init(_ page: WebURL) {
+        path = page.path
+        parameters = Set((page.query ?? "").split(separator: "&"))
+        let words = Self.words(page.queryParameters.first?.value ?? path.split(separator: "/").last ?? "")
+        name = words.joined().contains(where: \.isLetter) ? words : []
+    }
+
+    /// Whether the URL is the page's with more parameters, or ends a value or its path with the page's name.
+    func isSubject(of url: WebURL) -> Bool {
+        let pairs: [Substring] = (url.query ?? "").split(separator: "&")
+        if url.path == path, parameters.isStrictSubset(of: pairs) { return true }
+        guard !name.isEmpty else { return false }
+        let parts: [Substring] =
+            pairs.isEmpty
+            ? Array(url.path.split(separator: "/", omittingEmptySubsequences: false).suffix(1))
+            : url.queryParameters.map(\.value)
+        return parts.contains { Self.words($0).suffix(name.count).elementsEqual(name) }
+    }
+
+    private static func words(_ text: Substring) -> [Substring] {
+        text.formDecoded.split { !$0.isLetter && !$0.isNumber }
+    }
+}

@@ -1,0 +1,191 @@
+import MocraFastPath
+
+/// Puts unlikely documents back when their turn comes, or leaves them out, and learns from the fetched pages.
+///
+/// Isolation: the lane that owns it.
+final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
+    private typealias Entry = RequestEntry<PendingRequest>
+
+    /// What a response has shown, until its step has decided about `noindex`.
+    private struct Reading {
+        var isCopy: Bool = false
+        var isNofollow: Bool = false
+    }
+
+    private let order: DocumentOrder
+    private let settings: FrontierConfiguration
+    private var yields: YieldMachine = YieldMachine()
+    private var samples: PatternSamples
+    private var accounts: ListAccounts
+    private var readings: PageNotes<Reading> = PageNotes()
+    private var exclusions: PageNotes<CrawlWarning> = PageNotes()
+    /// The hashes of the URLs that sitemaps have listed. A link may have queued them first.
+    private var listed: RecentTable<Bool> = RecentTable(generationMax: 1 << 17)
+    /// By host, whether the links of its last page may still be on their way to the frontier.
+    private var isUnsettled: RecentTable<Bool> = RecentTable(generationMax: 1 << 12)
+
+    init(_ order: DocumentOrder) {
+        self.order = order
+        settings = order.context.plan.configuration.frontier
+        samples = PatternSamples(order.rows)
+        accounts = ListAccounts(order.rows)
+    }
+
+    // MARK: Turns
+
+    func turn(of id: RequestID, _ entry: RequestEntry<PendingRequest>, isHostBusy: Bool) -> Turn<
+        PendingRequest
+    > {
+        let page: PendingRequest = entry.payload
+        guard order.isWatched[page.moduleIndex], page.nodeIndex == 0, page.request.priority == 0,
+            !page.isRedirect
+        else { return .fetch(isWasteful: false) }
+        guard let note = LinkNote(page.request) else {
+            guard entry.priority == 0, settings.ranksLinks, yields.isSuspect(entry.url, nil) else {
+                return .fetch(isWasteful: entry.priority == LinkNote.Tier.suspect.priority)
+            }
+            return .later(page, priority: LinkNote.Tier.suspect.priority)
+        }
+        // The history has queued the page, and the note is that of an earlier pass.
+        guard RepeatedRequest.dueTime(of: page) == nil else { return .fetch(isWasteful: false) }
+        if settings.wantsDocuments, let turn = exclusion(of: id, entry, note, isHostBusy: isHostBusy) {
+            return turn
+        }
+        let isPutLast: Bool = note.tier.rawValue >= LinkNote.Tier.suspect.rawValue
+        guard settings.reordersLinks, !isPutLast else { return .fetch(isWasteful: isPutLast) }
+        if note.kind == .view || yields.isSuspect(entry.url, note) { return later(entry, note, .suspect) }
+        // Otherwise its priority has had this effect.
+        if !settings.ranksLinks, !note.isNamed, note.tier == .new { return later(entry, note, .unnamed) }
+        return .fetch(isWasteful: false)
+    }
+
+    /// The turn of a URL that is left out, or may be. Nil for any other.
+    private func exclusion(of id: RequestID, _ entry: Entry, _ note: LinkNote, isHostBusy: Bool)
+        -> Turn<PendingRequest>?
+    {
+        let (url, hash): (WebURL, UInt64) = (entry.url, entry.url.fingerprint.low)
+        guard listed[hash] == nil else { return nil }
+        // A resume may have other profiles.
+        if note.kind != .link, profile(of: note)?.kind(of: url, base: note.base) != note.kind { return nil }
+        switch note.kind {
+        case .view: return leaveOut(id, url, note)
+        case .sitemap: return nil
+        case .list:
+            guard ListAccounts.areKept(order.context, module: entry.payload.moduleIndex) else { return nil }
+            guard note.tier == .last else { return later(entry, note, .last) }
+            let isCovered: Bool? = accounts.covers(url, note)
+            if isCovered != false, mustWait(url.host, isBusy: isHostBusy) { return .wait }
+            return isCovered == true ? leaveOut(id, url, note) : nil
+        case .link:
+            guard note.isAboutPage, let next = nextTier(entry, note, isNamed: order.reader.named[hash] != nil)
+            else {
+                return nil
+            }
+            guard note.tier == .last else { return later(entry, note, next) }
+            return mustWait(url.host, isBusy: isHostBusy) ? .wait : leaveOut(id, url, note)
+        }
+    }
+
+    /// The tier that a URL of a closed pattern goes to. Nil if it is fetched.
+    private func nextTier(_ entry: Entry, _ note: LinkNote, isNamed: Bool) -> LinkNote.Tier? {
+        samples.update(note.patternKey(of: entry.url)) { machine in
+            if note.tier == .new, let parent = entry.subject.parent {
+                machine.linked(from: parent.fingerprint.low)
+            }
+            guard machine.isClosed, !note.isNamed, !isNamed else { return nil }
+            switch note.tier {
+            case .new, .unnamed, .suspect:
+                machine.park()
+                return .audit
+            case .audit: return machine.takesSample() ? nil : .last
+            case .last: return .last
+            }
+        }
+    }
+
+    /// Whether a sample, a sitemap or a page that they lead to may still change what is known about the host.
+    private func mustWait(_ host: Substring, isBusy: Bool) -> Bool {
+        isBusy || isUnsettled.update(host.stableHash, default: false) { exchange(&$0, with: false) }
+    }
+
+    private func later(_ entry: Entry, _ note: LinkNote, _ tier: LinkNote.Tier) -> Turn<PendingRequest> {
+        var page: PendingRequest = entry.payload
+        var note: LinkNote = note
+        note.tier = tier
+        note.attach(to: &page.request)
+        return .later(page, priority: settings.maxDepth == nil ? min(entry.priority, tier.priority) : nil)
+    }
+
+    private func leaveOut(_ id: RequestID, _ url: WebURL, _ note: LinkNote) -> Turn<PendingRequest> {
+        exclusions[id] = note.exclusion(of: url).map {
+            CrawlWarning(CrawlWarning.leftOutCode, subject: $0.subject, example: url.href, cause: $0.cause)
+        }
+        return .skip(.filter)
+    }
+
+    private func profile(of note: LinkNote) -> Profile? { order.profiles().first { $0.name == note.profile } }
+
+    // MARK: Pages
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        guard order.isWatched[attempt.module], response.isHTML else { return .next }
+        var reading = Reading()
+        // A large page must not be scanned on the loop.
+        if response.bodyBytes < ParserPool.bodyBytesMin {
+            let summary = response.scan.summary
+            let signature: UInt64 = (summary.title ?? "")[...].stableHash &+ UInt64(response.bodyBytes)
+            reading.isCopy =
+                yields.repeats(signature: signature, on: attempt.url)
+                || summary.canonical?.hasSuffix(attempt.url.requestTarget) == false
+            reading.isNofollow = settings.wantsDocuments && response.robots.nofollow
+        }
+        readings[attempt.id] = reading
+        return .next
+    }
+
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        guard order.isWatched[attempt.module] else { return verdict }
+        let note: LinkNote? = LinkNote(attempt.page.request)
+        var verdict: Verdict = verdict
+        if let note, note.kind == .sitemap {
+            verdict = accounts.review(verdict, attempt, note, profile(of: note))
+        }
+        if case .filter(.filter) = verdict, let warning = exclusions[attempt.id] {
+            attempt.services.count { $0.warn(warning) }
+        }
+        guard case .commit = verdict else { return verdict }
+        if settings.wantsDocuments {
+            isUnsettled.update(attempt.url.host.stableHash, default: true) { $0 = true }
+            if attempt.page.nodeIndex != 0 || attempt.page.isStart { rememberEntries(of: attempt.output) }
+        }
+        // An error says nothing about a pattern, and the target of a redirect only inherits the note.
+        guard attempt.page.nodeIndex == 0, attempt.record.error == nil || attempt.next != nil,
+            attempt.record.status < 400, !attempt.page.isRedirect
+        else { return verdict }
+        learn(from: attempt, note)
+        return verdict
+    }
+
+    private func learn(from attempt: Attempt, _ note: LinkNote?) {
+        let reading: Reading = readings[attempt.id] ?? Reading()
+        let hasItem: Bool = attempt.output.skips[.noindex] == nil
+        // A page that was not modified has had its say in an earlier pass.
+        guard attempt.record.status != 304 else { return }
+        yields.fetched(attempt.url, note, isBarren: !hasItem || reading.isCopy)
+        let wasPutLast: Bool =
+            note?.tier == .suspect || attempt.entry.priority == LinkNote.Tier.suspect.priority
+        order.count(isView: note?.kind == .view, hasItem: hasItem, wasPutLast: wasPutLast)
+        guard settings.wantsDocuments, let note else { return }
+        let isRefusal: Bool = !hasItem && (reading.isNofollow || note.isNofollow)
+        samples.count(attempt, for: note.patternKey(of: attempt.url), isRefusal: isRefusal)
+        if !isRefusal, let source = note.source { samples.count(attempt, for: source, isRefusal: false) }
+    }
+
+    private func rememberEntries(of output: NodeOutput) {
+        for requests in output.entrySlices {
+            for request in requests where request.node == SitePage.key {
+                listed.update(request.url.canonicalView.fingerprint.low, default: true) { _ in }
+            }
+        }
+    }
+}

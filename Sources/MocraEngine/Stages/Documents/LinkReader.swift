@@ -1,0 +1,160 @@
+import MocraFastPath
+import Synchronization
+
+/// Gives a page's links to its own host their `LinkNote`s.
+///
+/// That needs the page's tree, which costs several times as much as a scan for links. Without
+/// `frontier.documents`, it is therefore done only where the order can save the user's time.
+final class LinkReader: OutputStage {
+    /// What the elements that link to one URL say.
+    private struct Label {
+        let text: String
+        let isNofollow: Bool
+        var isNamed: Bool = false
+        var isKept: Bool = false
+    }
+
+    private static let anchors: HTMLSelector = HTMLSelector(literal: "a[href], area[href]")
+    /// A host is dynamic once a page has this many links to it with a query. Static sites have no views.
+    private static let queryLinksMin: Int = 2
+    /// The pages that are read in a crawl without a delay.
+    private static let unpacedPagesMax: Int = 1_000
+
+    /// The hashes of the URLs that a named link has led to, under `frontier.documents`.
+    let named: SharedRecentTable<Bool> = SharedRecentTable(generationMax: 1 << 17)
+
+    private let context: FeatureContext
+    private let profiles: @Sendable () -> [Profile]
+    private let applications: Applications?
+    /// By module, whether its pages are read at all.
+    private let isRead: [Bool]
+    private let wantsDocuments: Bool
+    private let pagesLeft: Atomic<Int>
+    private let dynamicHosts: SharedRecentTable<Bool> = SharedRecentTable(generationMax: 1 << 12)
+    /// By the hash of a host and a link's text, that of the first URL which had the text.
+    private let names: SharedRecentTable<UInt64> = SharedRecentTable(generationMax: 1 << 17)
+
+    /// - Parameter isWatched: By module.
+    init(
+        _ context: FeatureContext, _ isWatched: [Bool], _ profiles: @escaping @Sendable () -> [Profile],
+        _ applications: Applications?
+    ) {
+        let settings: FrontierConfiguration = context.plan.configuration.frontier
+        self.context = context
+        self.profiles = profiles
+        self.applications = applications
+        wantsDocuments = settings.wantsDocuments
+        // A crawl of very many hosts waits for its CPU, and not for their delays.
+        isRead = zip(isWatched, context.modules).map { isWatched, module in
+            isWatched && (settings.wantsDocuments || !module.isOpenCrawl && module.scope.seedIndex == nil)
+        }
+        pagesLeft = Atomic(context.limits.frontier.delayMs == 0 ? Self.unpacedPagesMax : .max)
+    }
+
+    func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
+        guard isRead[call.module], call.node == 0, call.parses, output.hasRequests, response.isHTML,
+            wantsDocuments || isWorthReading(output, on: response.url.host)
+        else { return }
+        read(&output, of: response, module: call.module)
+    }
+
+    private func isWorthReading(_ output: NodeOutput, on host: Substring) -> Bool {
+        guard pagesLeft.load(ordering: .relaxed) > 0 else { return false }
+        if dynamicHosts[host.stableHash] == nil {
+            let urls: [WebURL] = (output.links?.resolved ?? []) + output.listedRequests.map(\.url)
+            guard urls.count(where: { $0.query != nil && $0.host == host }) >= Self.queryLinksMin else {
+                return false
+            }
+            dynamicHosts.update(host.stableHash, default: true) { _ in }
+        }
+        pagesLeft.subtract(1, ordering: .relaxed)
+        return true
+    }
+
+    @inline(never)
+    private func read(_ output: inout NodeOutput, of response: borrowing Response, module: Int) {
+        let (page, document): (WebURL, HTMLDocument) = (response.url, response.document)
+        var application: Application?
+        for profile in profiles() where application == nil {
+            application = profile.application(of: document, at: page)
+        }
+        if let application { applications?.add(application) }
+        var labels: [WebURL: Label] = labels(in: document, host: page.host, kept: application?.profile.kept)
+        let canonical: WebURL? = response.scan.summary.canonical.flatMap { try? WebURL($0) }
+        let subjects: [PageSubject] = [page, canonical].compactMap { $0.map(PageSubject.init) }
+        let saving: FileSaving? = context.modules[module].nodes[0].rules?.saving
+        var source: UInt64?
+        if output.skips[.noindex] != nil, let own = LinkNote(response.request) {
+            source = own.isAboutPage ? own.patternKey(of: page) : own.source ?? own.patternKey(of: page)
+        }
+        var requests: [Request] = output.requests
+        var noted: Set<WebURL> = []
+        var hasLists: Bool = false
+        for index in requests.indices where requests[index].origin == .link {
+            let url: WebURL = requests[index].url.canonicalView
+            guard url.host == page.host, noted.insert(url).inserted else { continue }
+            let label: Label? = labels.removeValue(forKey: requests[index].writtenURL?.canonicalView ?? url)
+            var note = LinkNote()
+            note.text = label?.text ?? ""
+            note.isNamed = label?.isNamed == true
+            note.isNofollow = label?.isNofollow == true
+            note.isAboutPage = subjects.contains { $0.isSubject(of: url) }
+            note.source = source
+            if let application, label?.isKept != true, !Self.isWantedFile(url, saving) {
+                note.classify(url, in: application)
+            }
+            if note.kind == .list { hasLists = true }
+            // Such a link is like any without a note, which is cheaper to store.
+            if note.kind == .link, note.priority(of: url) == 0, !note.isAboutPage, source == nil { continue }
+            note.attach(to: &requests[index])
+        }
+        if hasLists, let application,
+            let sitemap = ListAccounts.request(for: application, context, module: module)
+        {
+            requests.append(sitemap)
+        }
+        output = output.replacing(requests: requests, items: output.items)
+    }
+
+    private static func isWantedFile(_ url: WebURL, _ saving: FileSaving?) -> Bool {
+        url.query == nil && saving?.showsWantedFile(url) == true
+    }
+
+    private func labels(in document: HTMLDocument, host: Substring, kept: HTMLSelector?) -> [WebURL: Label] {
+        let base: WebURL = document.baseURL
+        let keptNodes: Set<HTMLNode> = Set(kept.map { document.css($0).nodes } ?? [])
+        var labels: [WebURL: Label] = [:]
+        for anchor in document.css(Self.anchors).nodes {
+            guard let url = document.resolve(anchor["href"] ?? "", against: base)?.canonicalView,
+                url.host == host
+            else { continue }
+            var text: String = anchor.meteredText.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+            if text.hasPrefix("/") || text.hasPrefix("http://") || text.hasPrefix("https://") { text = "" }
+            let isNofollow: Bool =
+                anchor["rel"]?.lowercased().split(whereSeparator: \.isWhitespace).contains("nofollow") == true
+            var label: Label =
+                labels[url]
+                ?? Label(text: String(text.unicodeScalars.prefix(LinkNote.textMax)), isNofollow: isNofollow)
+            let hash: UInt64 = url.fingerprint.low
+            if !text.isEmpty,
+                names.update(text[...].stableHash ^ host.stableHash, default: hash, { $0 == hash }),
+                !isNofollow
+            {
+                label.isNamed = true
+                if wantsDocuments { named.update(hash, default: true) { _ in } }
+            }
+            if keptNodes.contains(anchor) { label.isKept = true }
+            labels[url] = label
+        }
+        return labels
+    }
+}
+
+extension LinkNote {
+    fileprivate mutating func classify(_ url: WebURL, in application: Application) {
+        kind = application.profile.kind(of: url, base: application.base.path)
+        guard kind != .link else { return }
+        profile = application.profile.name
+        base = String(application.base.path)
+    }
+}
