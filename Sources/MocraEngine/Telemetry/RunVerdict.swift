@@ -147,7 +147,10 @@ package struct RunVerdict {
         let actions: RuleCount = rules[.actionLinks]
         // The ledger counts URLs, and the rules count links, so this is a lower bound.
         let byPatterns: Int = (rules.all(.exclude) + [rules[.include, ""]]).reduce(0) { $0 + $1.refused }
-        let count: Int = min(actions.refused, (summary.skips[.filter] ?? 0) - byPatterns)
+        let leftOut: Int = summary.warnings.reduce(0) {
+            $0 + ($1.code == CrawlWarning.leftOutCode ? $1.count : 0)
+        }
+        let count: Int = min(actions.refused, (summary.skips[.filter] ?? 0) - byPatterns - leftOut)
         guard count >= 3, count > summary.ledger.done else { return nil }
         return CrawlWarning("mostly_action_links", count: count, example: actions.example)
     }

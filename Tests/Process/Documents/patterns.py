@@ -71,6 +71,28 @@ def test_a_sample_that_leads_to_a_document_opens_its_pattern(lab: Lab, flag: str
     assert set(left_out(summary)) == {'"edit" /*?do&page (nofollow)'}
 
 
+@pytest.mark.parametrize(("head", "patterns"), [(REFUSAL, PATTERNS), ("", set())])
+def test_missing_pages_close_a_pattern_only_by_their_directives(
+    lab: Lab, head: str, patterns: set[str]
+) -> None:
+    site = wiki(lab, tool_head=head)
+    for path, reply in site.pages.items():
+        reply.status = 404 if path.startswith("/tool") else 200
+    assert set(left_out(crawl(lab, site, "--documents")[1])) == patterns
+
+
+def test_left_out_urls_do_not_count_as_links_that_act(lab: Lab) -> None:
+    site = wiki(lab)
+    for path in ARTICLES:
+        actions = "".join(f'<a href="/logout?all={n}">Log out</a>' for n in range(3))
+        views = "".join(f'<a href="/?C={c};O={o};P={path[6:]}">Sort</a>' for c in "NM" for o in "AD")
+        site.pages[path].body = (
+            str(site.pages[path].body).replace("<title>", "<title>Index of /") + actions + views
+        )
+    found = warnings(crawl(lab, site, "--documents", "--cookie", "member=1")[1])
+    assert set(found) == {"action_links", "left_out"}
+
+
 def test_noindex_alone_closes_no_pattern(lab: Lab) -> None:
     site = wiki(lab, tool_head="<meta name=robots content=noindex>")
     assert not left_out(crawl(lab, site, "--documents")[1]) and len(tools(site)) == 120

@@ -57,6 +57,16 @@ def test_the_later_pages_of_a_trac_query_are_fetched(lab: Lab) -> None:
     assert site.paths[2:] == ["/app/query?order=id&page=2"]
 
 
+def test_a_cgit_repository_may_have_the_name_of_a_view(lab: Lab) -> None:
+    index = (
+        CGIT.replace("summary", "index")
+        + '<table><td class=toplevel-repo><a href="/app/patch/">patch</a></table>'
+    )
+    site = Site(lab, {"/": page("Repositories", {"/app/?s=name": "Name"}, index)})
+    crawl(lab, site, "--documents", "--no-state")
+    assert set(site.paths[2:]) == {"/app/", "/app/patch/"}
+
+
 def blog(lab: Lab) -> Site:
     """Only an archive and the sitemap lead to the last post."""
 

@@ -35,6 +35,7 @@ final class DocumentOrder: Feature {
     func addStages(to pipeline: Pipeline) {
         let stage = DocumentStage(self)
         pipeline.turn = stage
+        if context.plan.configuration.frontier.wantsDocuments { pipeline.decision.append(stage.missingPages) }
         pipeline.document.append(stage)
         pipeline.output.append(reader)
         pipeline.verdict.append(stage)

@@ -12,6 +12,23 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         var isNofollow: Bool = false
     }
 
+    /// Reads the directives of missing pages, which never reach the document phase. A tool often has status
+    /// 404 if it has nothing to show.
+    final class MissingPages: ResponseStage {
+        /// Set for those that are `noindex`.
+        fileprivate var isNofollow: PageNotes<Bool> = PageNotes()
+
+        func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+            if response.status == 404, response.bodyBytes < ParserPool.bodyBytesMin,
+                response.robots.forbidsIndexing(at: response.fetchedAt)
+            {
+                isNofollow[attempt.id] = response.robots.nofollow
+            }
+            return .next
+        }
+    }
+
+    let missingPages: MissingPages = MissingPages()
     private let order: DocumentOrder
     private let settings: FrontierConfiguration
     private var yields: YieldMachine = YieldMachine()
@@ -158,22 +175,22 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
             isUnsettled.update(attempt.url.host.stableHash, default: true) { $0 = true }
             if attempt.page.nodeIndex != 0 || attempt.page.isStart { rememberEntries(of: attempt.output) }
         }
-        // An error says nothing about a pattern, and the target of a redirect only inherits the note.
-        guard attempt.page.nodeIndex == 0, attempt.record.error == nil || attempt.next != nil,
-            attempt.record.status < 400, !attempt.page.isRedirect
-        else { return verdict }
-        learn(from: attempt, note)
+        // The target of a redirect only inherits the note.
+        guard attempt.page.nodeIndex == 0, !attempt.page.isRedirect else { return verdict }
+        if let note, let isNofollow = missingPages.isNofollow[attempt.id], isNofollow || note.isNofollow {
+            samples.count(attempt, for: note.patternKey(of: attempt.url), isRefusal: true)
+        } else if attempt.decision == .parse || attempt.next != nil {
+            // Other errors say nothing about a pattern, and an earlier pass has counted an unmodified page.
+            learn(from: attempt, note)
+        }
         return verdict
     }
 
     private func learn(from attempt: Attempt, _ note: LinkNote?) {
         let reading: Reading = readings[attempt.id] ?? Reading()
         let hasItem: Bool = attempt.output.skips[.noindex] == nil
-        // A page that was not modified has had its say in an earlier pass.
-        guard attempt.record.status != 304 else { return }
         yields.fetched(attempt.url, note, isBarren: !hasItem || reading.isCopy)
-        let wasPutLast: Bool =
-            note?.tier == .suspect || attempt.entry.priority == LinkNote.Tier.suspect.priority
+        let wasPutLast: Bool = LinkNote.Tier.demoted ~= attempt.entry.priority || note?.tier == .suspect
         order.count(isView: note?.kind == .view, hasItem: hasItem, wasPutLast: wasPutLast)
         guard settings.wantsDocuments, let note else { return }
         let isRefusal: Bool = !hasItem && (reading.isNofollow || note.isNofollow)

@@ -53,11 +53,13 @@ extension ProfileFile {
 
         [[profiles]]
         name = "cgit"
-        marks = [{ css = '#cgit table.tabs a', text = '^summary$', base = '^([^?]*/)' }]
+        marks = [{ css = '#cgit table.tabs a', text = '^(index|summary)$', base = '^([^?]*/)' }]
         views = [
           '[?&](id|id2|q|s|showmsg)=',
           '^/(atom|blame|commit|diff|log|patch|plain|rawdiff|refs|snapshot|stats|tag)([/?]|$)',
         ]
+        # On the index, a repository may have the name of a view.
+        keep = '.toplevel-repo a, .sublevel-repo a, .pager a'
 
         [[profiles]]
         name = "directory listing"
