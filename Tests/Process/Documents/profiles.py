@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 from Content.sites import FAST, Lab, Reply, Site, crawl, redirect, run, warnings
 from Documents.wikis import left_out, page
+from harness import ROOT
 
 TRAC = '<link rel=stylesheet href="/app/chrome/common/css/trac.css">'
 MEDIAWIKI = '<link rel=EditURI href="/app/api.php?action=rsd">'
@@ -135,6 +136,15 @@ def test_a_file_adds_a_profile_and_a_resume_without_it_fetches_its_views(lab: La
     assert "the profile Handbook" in run(lab, "why", site.url + "/print/a", "--state", "state").stdout
     run(lab, "crawl", "--resume", "state", "--profile", "none")
     assert site.paths[-1] == "/print/a"
+
+
+def test_the_guides_profile_works(lab: Lab) -> None:
+    example = (ROOT / "docs/guides/documents.md").read_text().split("```toml")[1].split("```")[0]
+    (lab.directory / "own.toml").write_text(example)
+    head = '<link href="/book/static/handbook.css"><p class=pager><a href="/book/?sort=1">Next</a></p>'
+    site = Site(lab, {"/": page("Start", {"/book/print/a": "Print", "/print/a": "Another page"}, head)})
+    crawl(lab, site, "--documents", "--profile", "own.toml", "--no-state")
+    assert set(site.paths[2:]) == {"/book/?sort=1", "/print/a"}
 
 
 @pytest.mark.parametrize(

@@ -184,6 +184,8 @@ def test_documented_keys_exist(lab: Lab) -> None:
     problems = []
     for page, text in PAGES.items():
         values = list(map(tomllib.loads, blocks(text, "toml")))
+        # Profiles are no configuration. Documents/profiles.py runs their example.
+        values = [each for each in values if "profiles" not in each]
         # An excerpt of a module starts with one of the module's keys.
         values = [each if tables[""] & set(each) else {"modules": each} for each in values]
         for name in dotted_keys(tables, text):
