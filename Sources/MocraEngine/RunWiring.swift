@@ -109,9 +109,10 @@ struct RunWiring: Sendable {
             PatternStage(context),
             LossStage(context),
             CommonEndStage(context),
+            CopyStage(context),
             // These three read the final verdict and all gaps, so a new feature goes above them.
             GapReportStage(context),
-            try await Recrawl.open(context, options),
+            try await Recrawl.open(context, options, applications),
             try await TaskStream.open(context, options),
             // It replaces the response with a copy, so it follows those that need the received bytes.
             ExternalSteps(context),

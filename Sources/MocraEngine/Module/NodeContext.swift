@@ -42,6 +42,8 @@ public struct ParseContext: Sendable {
     var isCrawling = false
     /// Whether the page gets its item despite `noindex`.
     var keepsNoindex: Bool = false
+    /// Set if the run drops copies of canonical pages.
+    var copyJudge: (any CopyJudge)?
     /// Empty for a run without an account.
     var account = ""
 

@@ -51,6 +51,12 @@ public struct NodeOutput: Sendable {
     var reading: PageReading?
     /// The new text of the page's existing file. A recrawl writes it unless it withholds the page.
     var replacement: MarkdownFile?
+    /// Set in a site crawl that drops copies, for a page with substantial text.
+    var document: DocumentText?
+    /// Set if the page's item must wait for its canonical page.
+    var heldCopy: HeldCopy?
+    /// Set if the page says under which name its site lists its changes.
+    var subject: SourceSubject?
     /// The `lastmod` times of a sitemap or feed.
     var announcements: [(url: WebURL, lastModified: WallClockInstant)] = []
 

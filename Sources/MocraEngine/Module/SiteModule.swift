@@ -155,8 +155,13 @@ struct SitePage: Node, SitemapReadingNode {
         if usesSitemaps, let listed = readSitemap(response, &output) { return listed }
         let isIndexable =
             keepsNoindex || context.keepsNoindex || !response.robots.forbidsIndexing(at: response.fetchedAt)
-        let added = try await features?.fields(of: response, isIndexable: isIndexable, &output)
-        addItem(of: response, context, isIndexable: isIndexable, added, to: &output)
+        var added: SiteFeatures.Fields?
+        if isIndexable, let judge = context.copyJudge, try isDroppedCopy(response, judge, &output) {
+            output.skip(for: .dropped)
+        } else {
+            added = try await features?.fields(of: response, isIndexable: isIndexable, &output)
+            addItem(of: response, context, isIndexable: isIndexable, added, to: &output)
+        }
         // Assets come first, so that one which is also a link is not refused for its host or depth.
         try await features?.followReferences(of: response, &output)
         output.isUnreadType = response.parent == nil && !response.isHTML && added?.file == nil
@@ -165,6 +170,31 @@ struct SitePage: Node, SitemapReadingNode {
         if response.parent != nil { followFeed(response, &output) }
         followLinks(of: response, &output)
         return output
+    }
+
+    /// Adds the page's text to the output, and asks `judge` about it if it names another URL as canonical.
+    @inline(never)
+    private func isDroppedCopy(
+        _ response: borrowing Response, _ judge: any CopyJudge, _ output: inout NodeOutput
+    ) throws(OutputFailure) -> Bool {
+        guard response.isHTML, let text = DocumentText(response, fields: found(in: response).fields) else {
+            return false
+        }
+        output.document = text
+        // A saved file needs its item.
+        guard let canonical = response.links(rel: "canonical").first?.url.canonicalized(),
+            canonical != response.url,
+            features?.saving?.choice(for: response)?.isSaved != true
+        else { return false }
+        let copy = HeldCopy(url: response.url, canonical: canonical, text: text)
+        let fate: CopyFate
+        do {
+            fate = try judge.fate(of: copy)
+        } catch {
+            throw .index(error)
+        }
+        if fate == .hold { output.heldCopy = copy }
+        return fate == .drop
     }
 
     /// Follows the entries of a linked feed as ordinary links, and counts the other lists that links lead to.

@@ -87,6 +87,11 @@ public struct CrawlScope: Sendable, Equatable {
     /// Every host.
     public static let any = CrawlScope(allowsAll: true)
 
+    /// The hosts that it names, in a form that is the same in every process.
+    package var definition: String {
+        "\(allowsAll) \(hosts.sorted()) \(wildcards.map(\.name).sorted())"
+    }
+
     private init(allowsAll: Bool) {
         self.allowsAll = allowsAll
     }

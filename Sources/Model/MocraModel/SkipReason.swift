@@ -33,6 +33,8 @@ public enum SkipReason: String, Sendable, Hashable, CaseIterable {
     case rejected
     /// A request, a response or an item that a middleware dropped. It is not part of the ledger.
     case dropped
+    /// In a recrawl of documents, the site's own list of changes covers the page and does not name it.
+    case unchanged
 }
 
 extension SkipReason {
@@ -56,6 +58,7 @@ extension SkipReason {
         case .incomplete: "a required field is missing"
         case .rejected: "it was rejected, or not approved in time"
         case .dropped: "a middleware dropped it"
+        case .unchanged: "the site's list of changes says that it has not changed since the last pass"
         case .blocked: "the address is not public, and download_config.address_policy is \"public\""
         }
     }

@@ -31,4 +31,6 @@ struct CollapsedText {
     }
 
     var text: String { String(decoding: bytes[..<count], as: UTF8.self) }
+
+    subscript(range: Range<Int>) -> ArraySlice<UInt8> { bytes[range] }
 }

@@ -71,7 +71,10 @@ class Handler(BaseHTTPRequestHandler):
         """Returns whether the body matched its Content-Length."""
         body = reply.body.encode() if isinstance(reply.body, str) else reply.body
         length = len(body) if isinstance(body, bytes) and reply.length is None else reply.length
-        self.send_response(reply.status)
+        if "Date" in reply.headers:
+            self.send_response_only(reply.status)
+        else:
+            self.send_response(reply.status)
         for name, value in {"Content-Type": reply.type, "Content-Length": length, **reply.headers}.items():
             if value is not None:
                 self.send_header(name, str(value))

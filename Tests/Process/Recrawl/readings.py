@@ -59,6 +59,9 @@ def noisy(run: int) -> dict[str, Reply]:
         "/coloured": page(text + ["<pre>a b\n  c</pre>", "<pre><b>a</b> b\n <b> c</b></pre>"][run - 1]),
         "/around": page(text, f"<nav>{token}</nav>"),
         "/left-out": page(text, f"<footer><pre>{'make ' * run}</pre></footer>"),
+        "/neighbour": page(text + f'<nav><a href="mailto:{token}@example.org">Next: {token}</a></nav>'),
+        "/age": page(f"<p>Opened <b>{['21 seconds', 'about an hour'][run - 1]}</b> ago by Ann</p>{text}"),
+        "/alter": page(f"<p>Geändert vor {run + 1} Tagen</p>{text}"),
         "/no-main": Reply(f"<body>{text}<div class=footer>{token}</div>"),
     }
 
@@ -90,6 +93,11 @@ def edited(run: int) -> dict[str, Reply]:
         "/submit": page(product("box", more=f"<input type=submit value={['Buy', 'Sold'][run - 1]}>")),
         "/heading": Reply(f"<div><header><h1>Bowl</h1><b>{run}9.99</b></header><p>{words('bowl')}</div>"),
         "/help": page(f"<h1>Paying by card</h1>The fee is {run} EUR. If the payment fails, try again later."),
+        "/contents": page(f'<nav><a href="mailto:a">Chapter {run}</a></nav>'),
+        "/history": page(product("hat", more=f"<p>The firm was founded {run}0 years ago.")),
+        "/prose": page(product("fez", more=f"<p>{words('fez')} left {run + 1} days ago and {words('sea')}")),
+        "/output": page(product("tie", more=f"<pre>Created {run + 1} days ago</pre>")),
+        "/duration": page(product("pie", more=f"<p>Bake for {run}0 minutes")),
         "/order": Reply(json.dumps([run, 3 - run]), JSON),
         "/entry": Reply(f'<feed><entry><link rel="{run}"/></entry></feed>', XML),
     }
@@ -269,12 +277,14 @@ def test_the_history_of_the_last_release(lab: Lab) -> None:
             "/same": page(product("a")),
             "/price": page(product("b")),
             "/json": Reply("{}", JSON),
+            "/neighbour": page(product("c") + "<nav>Next</nav>"),
+            "/age": page(product("d") + "<p>Opened 3 days ago"),
         },
     )
     plain = Crawl(lab, site.url, "--changes")
     selected = Crawl(lab, site.url, "--changes", "--select", "price=css:span::text", name="selected")
     current, lab.binary = lab.binary, released
-    assert len(plain.run()) == len(selected.run()) == 4
+    assert len(plain.run()) == len(selected.run()) == 6
     lab.binary, site.pages["/price"] = current, page(product("b", 15))
     assert changes(plain.run()) == changed("/price") and plain.warnings == {"history_upgraded"}
     assert changes(selected.run()) == changed("/price") and "definition_changed" not in selected.warnings

@@ -14,6 +14,16 @@ package struct ComparisonRules: Sendable, Equatable {
             + #":? (?:(?:on|at|in):? )?"#
             + #"(?:\#(day)(?:(?:T|,? (?:at )?)\#(time))?|\#(time)|[\d.]+ ?(?:ms|seconds|secs?)\b)"#
             + #"|"(?:generated_?(?:at|on)|built_?at|(?:last_?)?build_?(?:date|time))":(?:"[^"]*"|[\d.]+)"#)
+    /// A time that is given by its distance from now. Years before a full stop or comma are usually prose.
+    private static let ages = TextPattern(
+        literal: #"(?i)\b(?:(?:about|over|almost|less than) )?(?:(?:\d{1,3}|an?|one|a few) ?"#
+            + #"(?:(?:second|sec|minute|min|hour|hr|day|week|wk|month|mo|yr|moment)s?\.?|[smhdwy]"#
+            + #"|years?(?! ago[.,]))(?:,| and)? ){1,3}ago\b|\b(?:just now|yesterday)\b(?![.,])"#
+            + #"|\b(?:vor|il y a|hace) (?:\d{1,3}|eine[mr]|une?|una) (?:se[kcg][ou]nd|minut|stunde|heure"#
+            + #"|hora|tag|jour|día|woche|sema[in]|monat|mois|mes|jahr|an|año)\w{0,3}\b"#
+            + #"|\d{1,3} ?(?:秒|分钟|分鐘|分|小时|小時|時間|天|日|周|週間|个月|か月)前"#)
+    /// A longer block is prose, whose ages were written by its author.
+    private static let labelBytesMax: Int = 120
     /// URL parameters whose names say that they authorize or track a request, and Cloudflare's encrypted
     /// mail addresses.
     private static let namedTokens = TextPattern(
@@ -42,6 +52,15 @@ package struct ComparisonRules: Sendable, Equatable {
     /// The part of a page's text that counts.
     func comparable(text: [UInt8]) -> [UInt8] {
         Self.buildDates.removingMatches(from: comparable(fields: text))
+    }
+
+    /// A page's text without ages such as "21 seconds ago" in its bylines and labels. Nil if it has no age.
+    static func removingAges(from page: VisibleText) -> [UInt8]? {
+        guard ages.firstMatch(in: page.text) != nil else { return nil }
+        return page.blocks.flatMap { block -> [UInt8] in
+            let text = Array(String(decoding: block.text, as: UTF8.self).utf8)
+            return text.count > labelBytesMax || block.hasCode ? text : ages.removingMatches(from: text)
+        }
     }
 
     /// The part of a list of links that counts. Targets are not visible, so random-looking parts are dropped.

@@ -34,6 +34,8 @@ struct PageReading: Sendable {
 
     /// A hash of everything in the page that counts. It is 0 where only the items are compared.
     private(set) var digest: UInt64 = 0
+    /// What `digest` was up to version 0.7, which counted ages and all navigation in `main`. Nil if the same.
+    private(set) var strictDigest: UInt64?
     /// The hash of the body, which is what version 0.2 compared for anything but HTML and converted content.
     private(set) var bodyDigest: UInt64 = 0
     private(set) var sketch = TextSketch(bits: 0)
@@ -87,8 +89,24 @@ struct PageReading: Sendable {
             }
         }
         if case .start = extent { return textDigest }
+        let strict = textDigest &+ Self.referencesDigest(of: visible, rules)
+        guard !document.isXML else { return strict }
+        var own = visible
+        if visible.hasNavigation {
+            let rest = VisibleText(of: document, .mainLessNavigation, ignoring: rules.selectors)
+            // The navigation of an index page is its content.
+            if !rest.text.isEmpty { own = rest }
+        }
+        let timeless = ComparisonRules.removingAges(from: own)
+        guard visible.hasNavigation || timeless != nil else { return strict }
+        strictDigest = strict
+        let text = rules.comparable(text: timeless ?? Array(own.text.utf8))
+        return URLFingerprint(text.span).low &+ Self.referencesDigest(of: own, rules)
+    }
+
+    private static func referencesDigest(of visible: VisibleText, _ rules: ComparisonRules) -> UInt64 {
         let references = rules.comparable(references: visible.references)
-        return textDigest &+ URLFingerprint(references.span).high
+        return URLFingerprint(references.span).high
     }
 
     /// Reads JSON, XML or any other text.

@@ -3,6 +3,8 @@ import MocraFastPath
 
 /// A page's file in `--markdown-dir`.
 struct MarkdownFile: Sendable {
+    static let pathField: String = "markdown_path"
+
     let directory: String
     let url: WebURL
     let text: [UInt8]
@@ -19,6 +21,35 @@ struct MarkdownFile: Sendable {
 
     private static func hasHash(_ frontMatter: [ArraySlice<UInt8>]) -> Bool {
         frontMatter.contains { $0.starts(with: "content_hash: \"".utf8) }
+    }
+
+    /// The path of a URL's file within the directory, unless another file has that name.
+    static func usualPath(of url: WebURL) -> String {
+        let name = FileName(markdownOf: url)
+        return (name.directories + [name.alternative(0)]).joined(separator: "/")
+    }
+
+    /// The path that an item names.
+    static func path(inItem line: [UInt8]) -> String? {
+        let path = (try? JSONDocument(line.span, faults: ExtractionFaults()))?.root[pathField]
+        return path?.kind == .string ? path?.text : nil
+    }
+
+    /// Whether mocra has written a file for this URL, and nobody has changed its text or added a field.
+    static func isIntact(_ file: [UInt8], of url: WebURL) -> Bool {
+        guard let end = file.firstRange(of: Array("\n---\n\n".utf8))?.upperBound else { return false }
+        let found = frontMatter(of: file)
+        let names = ["url", "title", "content_hash", PageContent.leftOutField] + PageMetadata.fieldNames
+        guard found.allSatisfy({ line in names.contains { line.starts(with: "\($0): ".utf8) } }) else {
+            return false
+        }
+        // The content may lack the file's last line feed.
+        return [file[end...], file[end...].dropLast()].contains { body in
+            let content = PageContent(body: String(decoding: body, as: UTF8.self))
+            let expected = Array(content.withFrontMatter(url: url, title: nil).utf8)
+            return expected.reversed().starts(with: file[end...].reversed())
+                && frontMatter(of: expected).allSatisfy(found.contains)
+        }
     }
 
     /// Whether a directory has any page's file, at any depth. Symbolic links in it are not followed.
@@ -52,5 +83,28 @@ struct MarkdownFile: Sendable {
         guard let existing = try await writer.existingFile(for: text) else { return try await write() }
         if !existing.isSame { output.replacement = self }
         return existing.file
+    }
+
+    /// Writes the file unless it has this text already.
+    func update() async throws(SinkError) -> SavedFile {
+        if let existing = try await writer.existingFile(for: text), existing.isSame { return existing.file }
+        return try await write()
+    }
+}
+
+extension RowWriter {
+    mutating func file(_ file: MarkdownFile?) {
+        text(file?.directory ?? "")
+        text(file?.url.href ?? "")
+        blob(file?.text ?? [])
+    }
+}
+
+extension MarkdownFile {
+    /// Reads what `RowWriter.file` has written.
+    init?(_ reader: inout RowReader) throws(RowError) {
+        let (directory, href, text) = (try reader.text(), try reader.text(), try reader.blob())
+        guard let url = try? WebURL(href) else { return nil }
+        self.init(directory: directory, url: url, text: text)
     }
 }

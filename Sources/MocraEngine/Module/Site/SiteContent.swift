@@ -24,13 +24,14 @@ package struct SiteContent: Sendable {
             for (name, value) in content.metadata.fields { writer.field(name, value) }
             writer.field("content_hash", hash?.description)
             if content.lettersLeftOut > 0 { writer.field(PageContent.leftOutField, content.lettersLeftOut) }
-            if let markdownPath { writer.field("markdown_path", markdownPath) }
+            if let markdownPath { writer.field(MarkdownFile.pathField, markdownPath) }
             writer.field(format.description, content.body)
         }
     }
 
     package var fieldNames: [String] {
-        PageMetadata.fieldNames + ["content_hash"] + (markdownDirectory == nil ? [] : ["markdown_path"])
+        PageMetadata.fieldNames + ["content_hash"]
+            + (markdownDirectory == nil ? [] : [MarkdownFile.pathField])
             + [format.description, PageContent.leftOutField]
     }
 
@@ -59,13 +60,19 @@ package struct SiteContent: Sendable {
         guard !fields.content.body.isEmpty else { return fields }
         let hash = fields.content.hash
         fields.hash = hash
-        if let duplicates {
+        output.heldCopy?.contentHash = hash
+        if let duplicates, output.heldCopy == nil {
             let index = DuplicateIndex(index: duplicates)
             fields.isDuplicate = try await !index.claim(hash, for: response.url, tracksChanges: tracksChanges)
         }
         guard let markdownDirectory, !fields.isDuplicate else { return fields }
         let text = fields.content.withFrontMatter(url: response.url, title: response.title)
         let markdown = MarkdownFile(directory: markdownDirectory, url: response.url, text: Array(text.utf8))
+        guard output.heldCopy == nil else {
+            output.heldCopy?.file = markdown
+            fields.markdownPath = MarkdownFile.usualPath(of: response.url)
+            return fields
+        }
         do {
             let file = tracksChanges ? try await markdown.writeIfNew(&output) : try await markdown.write()
             if let warning = file.warning(for: response.url) { output.warn(warning) }

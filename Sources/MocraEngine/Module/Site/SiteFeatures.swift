@@ -59,6 +59,8 @@ package final class SiteFeatures: Sendable {
             fields.content = try await content?.fields(
                 of: response, tracksChanges: comparison != nil, &output)
             if writesLinks, response.isHTML { fields.outlinks = Outlinks(of: response, &output) }
+        } else {
+            try await noteLoss(of: response.url)
         }
         output.fileHash = fields.file?.hash
         output.contentHash = fields.content?.hash
@@ -72,12 +74,14 @@ package final class SiteFeatures: Sendable {
         return fields
     }
 
-    /// A page that is gone or has moved may leave its content to a copy.
     func noteStatus(of response: borrowing Response) async throws(OutputFailure) {
-        guard comparison != nil, let index = content?.duplicates,
-            [301, 308, 404, 410].contains(response.status)
-        else { return }
-        try await DuplicateIndex(index: index).noteLoss(of: response.url)
+        if [301, 308, 404, 410].contains(response.status) { try await noteLoss(of: response.url) }
+    }
+
+    /// A page that is gone, has moved or has turned to `noindex` may leave its content to a copy.
+    private func noteLoss(of url: WebURL) async throws(OutputFailure) {
+        guard comparison != nil, let index = content?.duplicates else { return }
+        try await DuplicateIndex(index: index).noteLoss(of: url)
     }
 
     /// Requests the assets of a page or a style sheet, and records its links.

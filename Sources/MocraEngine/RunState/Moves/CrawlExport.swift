@@ -73,6 +73,12 @@ package struct CrawlExport {
         }
         let items = try StoredOutput.undeliveredItems(in: opening.store)
         guard items == 0 else { return "its outputs lack \(HumanText.count(items, "item")): \(remedy)" }
+        var holdsItems = false
+        try opening.store.scanMeta(HeldCopy.rowName) { _, _ in
+            holdsItems = true
+            return false
+        }
+        guard !holdsItems else { return "some items wait for their canonical pages: \(remedy)" }
         // The job repeats the input with which a module starts, and no other.
         let hasInputs = try opening.tasks().contains { $0.task.parent != nil }
         return hasInputs ? "it has unfinished work for a step: \(remedy)" : nil

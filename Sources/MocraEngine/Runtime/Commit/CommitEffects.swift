@@ -9,6 +9,8 @@ struct CommitEffects: Sendable {
     var found: [FoundCandidate] = []
     /// The duplicates that were dropped from `found`.
     var known: Int = 0
+    /// The items of earlier pages that were held back, and are now dropped.
+    var droppedCount: Int = 0
     var warnings: [CrawlWarning] = []
     /// For the `ShardNoteReceiver` in other shards of the run.
     var notes: [(bytes: [UInt8], shard: Int)] = []
@@ -21,8 +23,11 @@ typealias FeatureChange<Value> = @Sendable (inout StoreBatch, inout CommitEffect
 typealias NumberedItems = (sequence: UInt64, items: ItemBatch)
 
 extension CommitEffects {
-    /// Writes the warnings and the notes, and removes them.
+    /// Writes the warnings, the notes and the count of dropped items, and removes them.
     mutating func writeMessages(_ frontier: FrontierStore, _ batch: inout StoreBatch) {
+        if droppedCount > 0 {
+            frontier.counts.counters.skips[.dropped, default: 0] += exchange(&droppedCount, with: 0)
+        }
         guard !warnings.isEmpty || !notes.isEmpty else { return }
         for warning in exchange(&warnings, with: []) { frontier.warn(warning, &batch) }
         for (bytes, shard) in exchange(&notes, with: []) {

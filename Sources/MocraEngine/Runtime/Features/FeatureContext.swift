@@ -50,6 +50,19 @@ final class FeatureContext: Sendable {
         context.isInScope(url, module: module, isSeed: isSeed)
     }
 
+    /// Whether a module is a site crawl that writes no item for a copy of a canonical page.
+    func dropsCopies(module: Int) -> Bool {
+        wantsDocuments(module: module)
+            || modules[module].isSiteCrawl && modules[module].taskRules.duplicates != nil
+    }
+
+    /// What `CommitEffects.items` needs for the items of a page of a site crawl.
+    func itemSource(page: URLFingerprint, module: Int) -> ItemBatch.Source {
+        var source = ItemBatch.Source(run: run, page: page, hasCrawlFields: true)
+        source.route = outputs.routing.route(ofStep: 0, in: modules[module])
+        return source
+    }
+
     /// Prepares requests for `CommitEffects.found`.
     func makeCandidateBuilder() -> CandidateBuilder { CandidateBuilder(context, filtersOnlyLane: nil) }
 
@@ -57,6 +70,7 @@ final class FeatureContext: Sendable {
 
     var isPaused: Bool { context.isPaused }
     var stopCause: RunCoordinator.StopCause? { context.coordinator.stopCause }
+    var hasReachedLimit: Bool { [.maxPages, .maxBytes, .maxTime].contains(stopCause) }
     var hasEnded: Bool { context.coordinator.hasEnded }
     /// Whether the run has work that it cannot do now: approvals, a suspended module or an absent shard.
     var hasWorkSetAside: Bool {
@@ -70,6 +84,18 @@ final class FeatureContext: Sendable {
     // MARK: Services
 
     func fail(_ error: EngineError) { context.coordinator.end(.failed(error)) }
+
+    /// Runs background work, and ends the run if the store or an output fails.
+    func failing(on body: () async throws -> Void) async {
+        do {
+            try await body()
+        } catch {
+            // The only other error is the cancellation at the end of the run.
+            if let error = error as? StoreError { fail(.store(error)) }
+            if let error = error as? SinkError { fail(.sink(error)) }
+            if case .failRun(let error)? = (error as? OutputFailure)?.verdict { fail(error) }
+        }
+    }
 
     /// Keeps the run open. The caller has work outstanding, or the run has not begun.
     func hold() -> RunHold { RunHold(context.coordinator) }

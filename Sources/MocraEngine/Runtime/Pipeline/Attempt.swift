@@ -39,6 +39,8 @@ final class Attempt: @unchecked Sendable {
     /// Whether it gets its item despite `noindex`, and whether it is a seed that has this directive.
     var keepsNoindex: Bool = false
     var isNoindexSeed: Bool = false
+    /// As `ParseContext.copyJudge`.
+    var copyJudge: (any CopyJudge)?
     /// Set if a shortcut may have caused the response.
     var symptom: ShortcutMachine.Symptom?
 

@@ -94,6 +94,12 @@ struct StageServices: Sendable {
         try await lane.run { helpers throws(FetchError) in try await helpers.subrequests.fetch(subrequest) }
     }
 
+    /// Sends a page's request under its host's robots.txt and delay, from any thread.
+    func navigate(to page: PendingRequest) async throws(FetchError) -> OwnedAnswer {
+        let request = await lane.run { $0.parts.requestBuilder.request(for: page, isPaced: false) }
+        return try await fetch(Subrequest(request, for: page.request, of: page.moduleIndex, .navigation))
+    }
+
     /// Sends a request at once, with its session's cookies, and follows its redirects.
     func fetchInSession(_ page: PendingRequest) async throws(FetchError) -> Response {
         try await lane.fetchInSession(page)

@@ -72,6 +72,7 @@ final class StepRunner {
     private func stepCall(_ attempt: Attempt) -> StepCall {
         var place = leases.parseContext(attempt.id, at: attempt.record.at, fetchMs: attempt.record.fetchMs)
         place.keepsNoindex = attempt.keepsNoindex
+        place.copyJudge = attempt.copyJudge
         return StepCall(
             module: attempt.module, node: attempt.page.nodeIndex, parses: attempt.decision == .parse, place,
             context.modules, pipeline.output)

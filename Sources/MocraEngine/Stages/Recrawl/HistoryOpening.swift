@@ -103,6 +103,13 @@ struct HistoryOpening {
         pass.ordersByAge = coverage.isBehind && limits.contains { $0 != nil } && pass.revisits == nil
         pass.actionRule = actionRule(of: module)
         if module.listsPages { pass.actionLinks = context.actionLinks }
+        if let index = context.modules.firstIndex(where: { $0 === module }) {
+            pass.wantsDocuments = context.wantsDocuments(module: index)
+            pass.keepsTexts = context.dropsCopies(module: index)
+        }
+        pass.markdown = options.outputDirectories.first.map(MarkdownDirectory.init)
+        pass.needsAllPages =
+            pass.wantsDocuments && (coverage.lacksFiles || module.changes?.writesUnchanged == true)
         return pass
     }
 

@@ -1,6 +1,14 @@
 import MocraFastPath
 
 extension HistorySweeper {
+    /// What becomes of a held change.
+    private struct Release: Sendable {
+        /// That of the held item.
+        let digest: UInt64
+        /// The item to emit. Nil for a copy.
+        var line: [UInt8]?
+    }
+
     /// Emits the held changes, unless many of a host's pages have turned into the same text.
     ///
     /// - Parameter deadline: Changes that were first held after this time wait for the next call.
@@ -11,19 +19,17 @@ extension HistorySweeper {
             let machine = try await surveyHeldChanges(of: host)
             try await pass.reader.forEachChunk(.held, of: host, as: HeldChange.self) { rows in
                 let due = rows.filter { $0.row.heldAt <= deadline }
-                for (id, change) in due {
-                    guard let file = change.replacement, !machine.withholds(change), try isCurrent(id) else {
-                        continue
-                    }
-                    try await file.write()
+                var releases: [HistoryKeys.ID: Release] = [:]
+                for (id, change) in due where try !machine.withholds(change) && isCurrent(id) {
+                    releases[id] = try await release(change, id, after: releases)
                 }
                 for (step, changes) in Dictionary(grouping: due, by: { $0.row.step }) {
                     guard let url = try? WebURL(changes[0].row.url) else { continue }
                     let (ids, index) = (changes.map { $0.id }, pass.module.nodeIndex(NodeKey(step)) ?? 0)
                     try await recrawl.commit(host: String(url.host), step: index, pass) {
-                        [pass] rows throws(StoreError) in
+                        [pass, releases] rows throws(StoreError) in
                         var result = HistoryResult()
-                        for id in ids { try Self.settle(id, machine, pass, rows, &result) }
+                        for id in ids { try Self.settle(id, releases[id], machine, pass, rows, &result) }
                         return result
                     }
                 }
@@ -35,6 +41,40 @@ extension HistorySweeper {
             previous = host
         }
         recrawl.setWarnings(warnings.sorted, module: module, of: .inspect)
+    }
+
+    /// Decides about a change, and updates its page's files.
+    ///
+    /// - Parameter earlier: The releases that are not committed yet.
+    private func release(_ change: HeldChange, _ id: HistoryKeys.ID, after earlier: [HistoryKeys.ID: Release])
+        async throws -> Release
+    {
+        var item = change.item
+        try await change.replacement?.write()
+        if let copy = change.copy {
+            let duplicates = pass.module.taskRules.duplicates
+            guard try !isCopy(copy, after: earlier),
+                let line = try await copy.publish(item.line, duplicates, tracksChanges: true)
+            else {
+                try await duplicates?.noteLoss(of: copy.url)
+                return Release(digest: item.digest)
+            }
+            item.line = line
+        }
+        if let url = try? WebURL(change.url) {
+            try await pass.deleteFormerFile(of: item, host: id.host, url: url)
+        }
+        return Release(digest: item.digest, line: item.line)
+    }
+
+    /// Whether the page repeats a canonical page that keeps its item.
+    private func isCopy(_ copy: HeldCopy, after earlier: [HistoryKeys.ID: Release]) throws -> Bool {
+        let id = pass.id(of: Request(copy.canonical), step: 0)
+        guard earlier[id].map({ $0.line != nil }) ?? true, let page = try pass.reader.page(id),
+            page.itemCount > 0, page.hasContent, page.goneSince == 0,
+            let original: DocumentText = try pass.reader.row(pass.keys.row(.text, id))
+        else { return false }
+        return copy.text.isCopy(of: original)
     }
 
     /// Whether this pass has seen the page with the text of its held change.
@@ -59,8 +99,8 @@ extension HistorySweeper {
 
     /// Reads the rows again, because the page may have been committed since the survey.
     private static func settle(
-        _ id: HistoryKeys.ID, _ machine: ReplacementMachine, _ pass: HistoryPass, _ rows: HistoryWriter,
-        _ result: inout HistoryResult
+        _ id: HistoryKeys.ID, _ release: Release?, _ machine: ReplacementMachine, _ pass: HistoryPass,
+        _ rows: HistoryWriter, _ result: inout HistoryResult
     ) throws(StoreError) {
         let (key, pageKey) = (pass.keys.row(.held, id), pass.keys.row(.page, id))
         guard var change: HeldChange = try rows.row(key) else { return }
@@ -73,17 +113,29 @@ extension HistorySweeper {
             change.isWithheld = true
             return rows.put(key, change)
         }
+        guard let release, release.digest == change.item.digest else { return }
+        page.isHeld = false
+        page.isFailing = false
+        rows.delete(key)
+        defer { rows.put(pageKey, page) }
+        guard let line = release.line else {
+            result.droppedCount += 1
+            // The sweep removes its item, within the guard against mass removals.
+            if page.itemCount > 0 { page.goneSince = pass.now }
+            return
+        }
+        (change.item.line, change.item.members) = (line, ChangeItem(line))
         var items = ItemRecorder(
             pass: pass, rows: rows, page: id, url: url, step: change.step, now: pass.now,
             request: page.request, result: exchange(&result, with: HistoryResult()))
+        let emittedCount = items.result.itemCount
         try items.record(change.item)
         result = items.result
-        page.isHeld = false
-        page.isFailing = false
-        page.sentAt = items.now
-        page.changedAt = items.now
-        rows.put(pageKey, page)
+        if result.itemCount > emittedCount { page.sentAt = items.now }
+        if items.hasChanged { page.changedAt = items.now }
         rows.put(pass.keys.row(.sketch, id), SketchRow(change.sketch))
-        rows.delete(key)
+        guard let copy = change.copy else { return }
+        (page.itemCount, page.unkeyedCount) = (1, 1)
+        rows.put(pass.keys.row(.text, id), bytes: copy.text.bytes)
     }
 }

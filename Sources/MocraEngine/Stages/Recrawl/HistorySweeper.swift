@@ -24,8 +24,10 @@ struct HistorySweeper: Sendable {
     func recheck() async throws {
         var pages: [(page: PendingRequest, depth: Int)] = []
         try await forEachHost { host in
+            let sources = try RefreshedSources(of: host, pass)
             try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
                 for (_, row) in rows where row.triedAt < pass.stamp && row.itemCount > 0 {
+                    if sources.vouch(for: row, pass) { continue }
                     if let page = try RepeatedRequest.pending(for: row, pass, module: module) {
                         pages.append(page)
                     }
@@ -62,6 +64,7 @@ struct HistorySweeper: Sendable {
         try await OrphanSweeper(self)?.remove(isComplete: isComplete, confirms: confirms, &warnings)
         recrawl.setWarnings(warnings.sorted, module: module, of: .remove)
         try await settleDuplicates(refetches: true)
+        try await advanceSources()
     }
 
     /// Lets copies take over the content of pages whose change or removal has been written.
@@ -107,7 +110,9 @@ struct HistorySweeper: Sendable {
         let page = try page(of: item, host, machine)
         let verdict = machine.verdict(item, page: page)
         // Pages outside a narrower scope say nothing about the site's health.
-        let isUntried = pass.module.listsPages && pass.revisits == nil && page?.triedAt ?? .max < pass.stamp
+        let isUntried =
+            pass.module.listsPages && pass.revisits == nil
+            && page.map { $0.triedAt < pass.stamp && !machine.sources.vouch(for: $0, pass) } == true
         if item.kind != .removed, !isUntried { tally.items += 1 }
         if verdict != .keep { tally.hasEdits = true }
         if verdict == .remove {
@@ -125,22 +130,49 @@ struct HistorySweeper: Sendable {
             let due = try rows.filter {
                 machine.verdict($0.row, page: try page(of: $0.row, host, machine)) != .keep
             }
+            let named = removes ? try await removeFiles(of: due, machine) : [:]
             for (step, items) in Dictionary(grouping: due, by: { $0.row.step }) {
                 let (ids, index) = (items.map { $0.id }, pass.module.nodeIndex(NodeKey(step)) ?? 0)
                 try await recrawl.commit(host: name, step: index, pass) { rows throws(StoreError) in
                     var result = HistoryResult()
-                    for id in ids { try Self.edit(item: id, machine, removes: removes, rows, &result) }
+                    for id in ids {
+                        try Self.edit(item: id, machine, removes: removes, json: named[id], rows, &result)
+                    }
                     return result
                 }
             }
         }
     }
 
+    /// Deletes the Markdown files of items that are about to be removed, if the crawl wants that. After a
+    /// crash, the page is still gone or writes its file again. Returns the removals that had no path.
+    private func removeFiles(of items: [(id: HistoryKeys.ID, row: ItemRow)], _ machine: RemovalMachine)
+        async throws -> [HistoryKeys.ID: [UInt8]]
+    {
+        guard let markdown = pass.markdown, pass.module.isSiteCrawl else { return [:] }
+        var named: [HistoryKeys.ID: [UInt8]] = [:]
+        for (id, item) in items {
+            guard let page = try page(of: item, id.host, machine), let url = try? WebURL(page.url),
+                machine.verdict(item, page: page) == .remove
+            else { continue }
+            let stored = MarkdownFile.path(inItem: item.json)
+            let path = stored ?? MarkdownFile.usualPath(of: url)
+            // The item of a redirect names no file, and nor do those of version 0.7.
+            if stored == nil, await markdown.hasFile(path, of: url) {
+                named[id] = ItemRecorder.json(url: url.href, path: path)
+            }
+            if pass.wantsDocuments { try await markdown.delete(path, of: url) }
+        }
+        return named
+    }
+
     /// Applies an item's removal verdict. It computes the verdict again, because a page may have been
     /// committed since the scan.
+    ///
+    /// - Parameter json: Replaces what its removal says.
     private static func edit(
-        item id: HistoryKeys.ID, _ machine: RemovalMachine, removes: Bool, _ rows: HistoryWriter,
-        _ result: inout HistoryResult
+        item id: HistoryKeys.ID, _ machine: RemovalMachine, removes: Bool, json: [UInt8]?,
+        _ rows: HistoryWriter, _ result: inout HistoryResult
     ) throws(StoreError) {
         let (keys, now) = (machine.pass.keys, machine.pass.now)
         let key = keys.row(.item, id)
@@ -154,6 +186,7 @@ struct HistorySweeper: Sendable {
         case .remove, .resend:
             if item.kind != .removed { item.beginRevision(machine.pass) }
             (item.kind, item.sentAt) = (.removed, now)
+            item.json = json ?? item.json
             result.emit(.removed, ChangeItem(item.json).line(.removed, id: item.id(key: id.hash)))
         }
         rows.put(key, item)
@@ -178,6 +211,7 @@ struct HistorySweeper: Sendable {
                         rows.schedule(&page, id, at: 0, pass.keys)
                         rows.delete(pass.keys.row(.trail, id))
                         rows.delete(pass.keys.row(.sketch, id))
+                        if pass.keepsTexts { rows.delete(pass.keys.row(.text, id)) }
                         rows.delete(key)
                         continue
                     // A response that came after the survey has not been considered for the items.
@@ -199,6 +233,7 @@ struct HistorySweeper: Sendable {
         -> RemovalMachine
     {
         var machine = RemovalMachine(pass, at: pass.now, isComplete: isComplete, confirms: confirms)
+        machine.sources = try RefreshedSources(of: host, pass)
         try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
             for (id, page) in rows { machine.add(page, id) }
         }

@@ -4,7 +4,7 @@ import Synchronization
 /// Compares the pages of modules that track changes with their history.
 ///
 /// Isolation: any thread.
-final class Recrawl: Feature, HeaderStage, VerdictStage {
+final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
     typealias Edit = @Sendable (HistoryWriter) throws(StoreError) -> HistoryResult
 
     /// The links that one lane has replayed for pages that were not modified.
@@ -18,6 +18,8 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
     let sweep = RecrawlTasks()
     let context: FeatureContext
     let store: FeatureStore
+    /// Nil unless a module wants documents.
+    private let refresh: Refresh?
     /// By partition, as is `counts`.
     private let writers: [HistoryWriter]
     private let counts: Mutex<[Int: ChangeCounts]>
@@ -28,7 +30,9 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
     private let sweepWarnings = Mutex<[Int: [SweepOrder.Stage: [CrawlWarning]]]>([:])
 
     /// Begins or resumes the passes of a run. Nil if no module tracks changes.
-    static func open(_ context: FeatureContext, _ options: RunOptions) async throws(EngineError) -> Recrawl? {
+    static func open(_ context: FeatureContext, _ options: RunOptions, _ applications: Applications?)
+        async throws(EngineError) -> Recrawl?
+    {
         guard let first = context.modules.first(where: { $0.changes != nil }) else { return nil }
         guard let store = context.store else {
             if options.history.isOptional { return nil }
@@ -38,7 +42,8 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
             var opening = HistoryOpening(context, store, options)
             var passes: [HistoryPass?] = []
             for module in context.modules { passes.append(try await opening.pass(of: module)) }
-            return Recrawl(passes, try opening.counts(), opening, context, store, options.history)
+            let refresh = Refresh(passes, context, applications)
+            return Recrawl(passes, try opening.counts(), opening, refresh, context, store, options.history)
         } catch {
             throw .store(error)
         }
@@ -46,9 +51,10 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
 
     private init(
         _ passes: [HistoryPass?], _ counts: [Int: ChangeCounts], _ opening: HistoryOpening,
-        _ context: FeatureContext, _ store: FeatureStore, _ options: HistoryOptions
+        _ refresh: Refresh?, _ context: FeatureContext, _ store: FeatureStore, _ options: HistoryOptions
     ) {
         self.passes = passes
+        self.refresh = refresh
         self.store = store
         openingWarnings = opening.warnings
         lostFiles = opening.lostFiles
@@ -75,7 +81,17 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
 
     func addStages(to pipeline: Pipeline) {
         pipeline.headers.append(self)
+        if passes.contains(where: { $0?.keepsTexts == true }) { pipeline.document.append(self) }
         pipeline.verdict.append(self)
+        refresh?.addStages(to: pipeline)
+    }
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        // A partial pass releases no held item.
+        if let pass = passes[attempt.module], pass.keepsTexts, !pass.isPartial {
+            attempt.copyJudge = HistoryCopyJudge(pass: pass, module: attempt.module, context: context)
+        }
+        return .next
     }
 
     /// Makes a page's request conditional if it can be.
@@ -101,8 +117,9 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
         guard let pass = passes[page.moduleIndex] else { return verdict }
         // A continuous crawl schedules its failed pages itself.
         if pass.revisits != nil { attempt.mayRetryLater = false }
-        let visit: PageVisit
+        var visit: PageVisit
         switch verdict {
+        case .filter(.unchanged): return verdict
         // The redirect's target continues the input.
         case .commit where pass.module.isList && attempt.next != nil: return verdict
         case .commit where page.fallsBackFor == 0: visit = compare(attempt, pass)
@@ -113,8 +130,14 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
         default: return verdict
         }
         do throws(StoreError) {
-            if let file = visit.replacement, try accepts(visit, pass) {
-                attempt.writes.append(Self.write(file))
+            let mayLoseFile = pass.wantsDocuments && pass.markdown != nil && !visit.items.isEmpty
+            if visit.replacement != nil || mayLoseFile, try accepts(visit, pass) {
+                attempt.writes.append(Self.updateFiles(of: visit, pass))
+            }
+            if case .commit = verdict,
+                let sweeper = refresh == nil ? nil : sweep.sweeper(module: page.moduleIndex)
+            {
+                try refresh?.review(&visit, attempt, sweeper)
             }
         } catch {
             return .failRun(.store(error))
@@ -139,13 +162,18 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
         }
     }
 
-    private static func write(_ file: MarkdownFile) -> Attempt.Write {
+    private static func updateFiles(of visit: PageVisit, _ pass: HistoryPass) -> Attempt.Write {
         {
-            do throws(SinkError) {
-                try await file.write()
+            do {
+                try await visit.replacement?.write()
+                for item in visit.items {
+                    try await pass.deleteFormerFile(
+                        of: item, host: visit.id.host, url: visit.page.request.url)
+                }
                 return nil
             } catch {
-                return error
+                // The page's commit reports a row that cannot be read.
+                return error as? SinkError
             }
         }
     }
@@ -235,6 +263,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
             let rows = writers[partition]
             let result = try rows.change(&batch) { () throws(StoreError) in try edit(rows) }
             effects.warnings += result.warnings
+            effects.droppedCount += result.droppedCount
             if result.counts != ChangeCounts() {
                 let total = counts.withLock { counts in
                     counts[partition, default: ChangeCounts()].add(result.counts)
@@ -256,7 +285,10 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
 
     func continueRun() -> Bool { sweep.continuePass() }
 
-    func stop() async { await sweep.stop() }
+    func stop() async {
+        await sweep.stop()
+        for case let pass? in passes { await pass.markdown?.removeEmptiedFolders() }
+    }
 
     func setWarnings(_ warnings: [CrawlWarning], module: Int, of stage: SweepOrder.Stage) {
         sweepWarnings.withLock { $0[module, default: [:]][stage] = warnings }
@@ -292,6 +324,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
                 row.tables = store.outbox.upsertTables.map(CoverageRow.name)
                 row.lacksFiles = false
             }
+            if pass.needsAllPages, !row.isBehind { row.lacksFiles = false }
             changes.put(HistoryKeys.table, pass.keys.coverage, row.bytes)
         }
         // If this commit fails, the next pass only emits the items again.

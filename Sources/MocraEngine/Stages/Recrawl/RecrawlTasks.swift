@@ -53,22 +53,25 @@ final class RecrawlTasks: Sendable {
             guard context.startsWork else { continue }
             state.withLock { $0.revisitHold = $0.revisitHold ?? context.hold() }
             let feeder = RevisitFeeder(sweeper: sweeper, machine: machine)
-            tasks.append(Task { await Self.run(context) { try await feeder.feed() } })
-            tasks.append(Task { await Self.run(context) { try await feeder.audit() } })
+            tasks.append(Task { await context.failing { try await feeder.feed() } })
+            tasks.append(Task { await context.failing { try await feeder.audit() } })
         }
         state.withLock { [sweepers, tasks] in ($0.sweepers, $0.context, $0.tasks) = (sweepers, context, tasks)
         }
     }
 
+    /// Nil for a continuous or partial pass, and after the end.
+    func sweeper(module: Int) -> HistorySweeper? {
+        state.withLock { $0.sweepers?.first { $0.module == module } }
+    }
+
     /// Returns the work that queues a module's longest unseen pages, the first time that it is called.
     func takeCatchUp(module: Int) -> Attempt.Write? {
-        let sweeper = state.withLock { state in
-            state.caughtUp.insert(module).inserted ? state.sweepers?.first { $0.module == module } : nil
-        }
-        guard let sweeper else { return nil }
+        guard state.withLock({ $0.caughtUp.insert(module).inserted }), let sweeper = sweeper(module: module)
+        else { return nil }
         return {
             // Unstructured, so that the scan leaves the page's loop.
-            await Task { await Self.run(sweeper.context) { try await UnseenPages(sweeper: sweeper).queue() } }
+            await Task { await sweeper.context.failing { try await UnseenPages(sweeper: sweeper).queue() } }
                 .value
             return nil
         }
@@ -82,11 +85,9 @@ final class RecrawlTasks: Sendable {
         for task in tasks { task.cancel() }
         for task in tasks { await task.value }
         // A crawl with a limit may never get to the end of a pass.
-        guard let context, [.maxPages, .maxBytes, .maxTime].contains(context.stopCause) else {
-            return
-        }
+        guard let context, context.hasReachedLimit else { return }
         for sweeper in sweepers ?? [] {
-            await Self.run(context) {
+            await context.failing {
                 try await sweeper.releaseHeldChanges()
                 try await sweeper.settleDuplicates(refetches: false)
                 try await UnseenPages(sweeper: sweeper).rememberQueue()
@@ -117,7 +118,7 @@ final class RecrawlTasks: Sendable {
             state.isRunningStage = true
             let task = Task {
                 var result: Bool?
-                await Self.run(context) { result = try await Self.perform(order, sweepers, context) }
+                await context.failing { result = try await Self.perform(order, sweepers, context) }
                 self.state.withLock { [result] in
                     ($0.results[order.stage], $0.isRunningStage) = (result, false)
                 }
@@ -145,16 +146,5 @@ final class RecrawlTasks: Sendable {
             }
         }
         return isComplete
-    }
-
-    private static func run(_ context: FeatureContext, _ body: () async throws -> Void) async {
-        do {
-            try await body()
-        } catch {
-            // The only other error is the cancellation at the end of the run.
-            if let error = error as? StoreError { context.fail(.store(error)) }
-            if case OutputFailure.index(let error) = error { context.fail(.store(error)) }
-            if let error = error as? SinkError { context.fail(.sink(error)) }
-        }
     }
 }

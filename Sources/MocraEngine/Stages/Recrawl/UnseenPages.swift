@@ -18,7 +18,9 @@ struct UnseenPages {
         func trim() { oldest = Array(oldest.sorted { $0.triedAt < $1.triedAt }.prefix(Self.pagesMax)) }
         try await sweeper.forEachHost { host in
             try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
-                oldest += rows.filter { $0.row.triedAt < pass.stamp }.map { ($0.row.triedAt, $0.id) }
+                // `KnownDocuments` queues the others.
+                let due = rows.filter { !pass.wantsDocuments || $0.row.itemCount == 0 }
+                oldest += due.filter { $0.row.triedAt < pass.stamp }.map { ($0.row.triedAt, $0.id) }
                 if oldest.count > 2 * Self.pagesMax { trim() }
             }
         }

@@ -14,6 +14,11 @@ extension WarningCode {
             remedy: "the next pass sends conditional requests again",
             see: "guides/recrawls.md#what-counts-as-a-change"),
         WarningCode(
+            "full_pass", .note,
+            cause: "the site's list of changes could not be used, so the pass revisits every document",
+            remedy: "this costs only requests: the result is complete",
+            see: "guides/recrawls.md#documents"),
+        WarningCode(
             "history_elsewhere", .possibleLoss,
             cause: "the last pass may have run on another node, so items can repeat and removals can be"
                 + " missed",

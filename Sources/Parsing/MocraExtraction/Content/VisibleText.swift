@@ -11,7 +11,15 @@ package struct VisibleText: Sendable {
         case start(bytes: Int)
         /// The main region, and whatever the selection of main content adds to it.
         case main
+        /// As `main`, without the navigation inside the `main` element.
+        case mainLessNavigation
         case wholePage
+    }
+
+    /// The text of one paragraph, heading, cell or list item. It may begin with a space.
+    package struct Block: Sendable {
+        package let text: ArraySlice<UInt8>
+        package let hasCode: Bool
     }
 
     /// With white space collapsed.
@@ -19,14 +27,24 @@ package struct VisibleText: Sendable {
     /// The targets of links, the sources and labels of images, and other marks beside the text, one a line.
     /// The marks are for icons, checkboxes, struck or raised text, and the lines of code.
     package let references: String
+    /// The parts of `text`.
+    package let blocks: [Block]
+    /// The sources of images, video and audio.
+    package let media: [String]
     package let hasPasswordField: Bool
+    /// Whether the `main` element has navigation. Only the extents `main` and `mainLessNavigation` look.
+    package let hasNavigation: Bool
 
     /// Complexity: linear in the page.
     package init(of document: HTMLDocument, _ extent: Extent, ignoring ignored: [HTMLSelector]) {
         var reader = RegionReader(document, extent)
         for selector in ignored { reader.mark(selector, as: .ignored) }
         reader.read()
-        (text, hasPasswordField) = (reader.text.text, reader.hasPasswordField)
+        text = reader.text.text
+        blocks = reader.blocks.map { Block(text: reader.text[$0.range], hasCode: $0.hasCode) }
+        media = reader.media
+        hasPasswordField = reader.hasPasswordField
+        hasNavigation = reader.hasNavigation
         // A page whose text has not loaded may have the icon of a spinner, and still has to count as blank.
         references = (reader.references + (text.isEmpty ? [] : reader.marks)).joined(separator: "\n")
     }
@@ -68,6 +86,8 @@ private struct RegionReader {
     }
 
     private static let main = HTMLSelector(literal: "main, [role=main]")
+    private static let navigation = HTMLSelector(
+        literal: ":is(nav, [role=navigation]):is(main *, [role=main] *)")
     /// A page that hides itself whole is shown by a script.
     private static let hidden = HTMLSelector(
         literal: ":is([hidden], dialog:not([open]), [style*='display:none'], [style*='display: none'])"
@@ -112,7 +132,11 @@ private struct RegionReader {
     private(set) var text = CollapsedText()
     private(set) var references: [String] = []
     private(set) var marks: [String] = []
+    private(set) var blocks: [(range: Range<Int>, hasCode: Bool)] = []
+    private var blockHasCode: Bool = false
+    private(set) var media: [String] = []
     private(set) var hasPasswordField: Bool = false
+    private(set) var hasNavigation: Bool = false
 
     init(_ document: HTMLDocument, _ extent: VisibleText.Extent) {
         self.document = document
@@ -128,6 +152,8 @@ private struct RegionReader {
             mark(Self.hidden, as: .hidden)
             return
         }
+        if case .main = extent { hasNavigation = mark(Self.navigation, as: .none) }
+        if case .mainLessNavigation = extent { hasNavigation = mark(Self.navigation, as: .surrounding) }
         if mark(Self.main, as: .region) {
             isInRegion[0] = false
         } else {
@@ -162,6 +188,7 @@ private struct RegionReader {
             if isInRegion[index] || selected[index] != 0 { add(number, node) }
             number = document.node(behind: number)
         }
+        separate()
     }
 
     private func isSkipped(_ number: UInt32, _ node: mocra_html_node) -> Bool {
@@ -181,6 +208,9 @@ private struct RegionReader {
     private mutating func separate() {
         text.separate()
         isBetweenBlocks = true
+        let start = blocks.last?.range.upperBound ?? 0
+        guard text.count > start else { return }
+        blocks.append((start..<text.count, exchange(&blockHasCode, with: false)))
     }
 
     private mutating func add(_ number: UInt32, _ node: mocra_html_node) {
@@ -205,7 +235,9 @@ private struct RegionReader {
         {
             let parts = source.split { $0 == "?" || $0 == "&" }
             let names = parts.dropFirst().filter { Self.imageParameters.contains($0.prefix { $0 != "=" }) }
-            references.append((parts.prefix(1) + names).joined(separator: "&"))
+            let name: String = (parts.prefix(1) + names).joined(separator: "&")
+            references.append(name)
+            media.append(name)
             if let label = document.attribute("alt", of: number) { references.append(label) }
         } else if element == MOCRA_HTML_INPUT, let type = document.attribute("type", of: number) {
             if type == "password" { hasPasswordField = true }
@@ -227,6 +259,7 @@ private struct RegionReader {
         var style = styles[Int(node.parent)]
         if element == MOCRA_HTML_SUP { style.insert(.raised) }
         if element == MOCRA_HTML_SUB { style.insert(.lowered) }
+        if element == MOCRA_HTML_CODE || element == MOCRA_HTML_PRE { blockHasCode = true }
         if element == MOCRA_HTML_PRE {
             style.insert(.preformatted)
             code = CodeLines()

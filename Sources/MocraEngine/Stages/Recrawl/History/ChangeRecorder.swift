@@ -8,6 +8,8 @@ struct HistoryResult: Sendable {
     var warnings: [CrawlWarning] = []
     /// Whether a visit's content now counts as its page's, and so is neither suspect nor held.
     var isAccepted = false
+    /// As `CommitEffects.droppedCount`.
+    var droppedCount: Int = 0
 
     mutating func emit(_ kind: ChangeItem.Kind, _ line: [UInt8]) {
         lines += line
@@ -73,6 +75,9 @@ struct ChangeRecorder {
             page.isFailing = true
             page.validators = Validators()
             items.result.warnings.append(.listEmptied(url))
+        case .content where isUnindexed:
+            isRead = try !isSuspect()
+            if isRead { recordGone() }
         case .content, .permanentRedirect, .temporaryRedirect: isRead = try recordContent()
         }
         if isRead { page.readAt = now }
@@ -99,6 +104,9 @@ struct ChangeRecorder {
     /// Whether the visit has the row of an input that has never had a page. A failure is then its result.
     private var isFirstResult: Bool { !visit.items.isEmpty && page.readAt == 0 }
 
+    /// Whether a page with an item has turned to `noindex`, as many applications show a deleted page.
+    private var isUnindexed: Bool { visit.isUnindexed && page.itemCount > 0 }
+
     /// Whether a list that the crawl still leads to has lost all its items, as it does behind a login form or
     /// an error page. A counter that runs past the end, and a page that is only rechecked, may be empty.
     private var isEmptiedList: Bool {
@@ -118,10 +126,12 @@ struct ChangeRecorder {
         page.hasContent = false
         page.validators = Validators()
         page.isHeld = false
+        page.coverage = nil
     }
 
     private mutating func recordNotModified() throws(StoreError) {
         page.isFailing = false
+        page.coverage = visit.coverage
         items.result.counts.notModified += 1
         if pass.module.listsPages { items.result.counts.unchanged += page.itemCount }
         for (hash, digest) in visit.knownItems {
@@ -143,7 +153,7 @@ struct ChangeRecorder {
 
     /// Whether the visit would add, change or lose an item, or lose all links.
     private func altersPage() throws(StoreError) -> Bool {
-        if keysDigest != page.keysDigest || page.hasLinks && !visit.hasLinks { return true }
+        if keysDigest != page.keysDigest || page.hasLinks && !visit.hasLinks || isUnindexed { return true }
         for item in visit.items where try items.differs(item) { return true }
         return false
     }
@@ -175,13 +185,17 @@ struct ChangeRecorder {
         return cause
     }
 
+    /// Records a suspect visit as a failure, and returns whether it is one.
+    private mutating func isSuspect() throws(StoreError) -> Bool {
+        guard let cause = try suspicion() else { return false }
+        page.isFailing = true
+        items.result.warnings.append(.pageSuspect(url, cause: cause))
+        return true
+    }
+
     /// Records the items and links of a page or redirect. Returns false for a suspect one, which is not read.
     private mutating func recordContent() throws(StoreError) -> Bool {
-        if let cause = try suspicion() {
-            page.isFailing = true
-            items.result.warnings.append(.pageSuspect(url, cause: cause))
-            return false
-        }
+        if try isSuspect() { return false }
         let listsPages = pass.module.listsPages
         page.isHeld = try holdChange()
         page.inputDigest = visit.doubts == 0 ? pass.inputDigest(of: visit.page) : visit.doubts
@@ -204,43 +218,66 @@ struct ChangeRecorder {
         if keysDigest != page.keysDigest, page.keysDigest != 0 { (page.isList, hasChanged) = (true, true) }
         if visit.items.count > 1 || visit.page.request.has(.nextPage) { page.isList = true }
         page.keysDigest = keysDigest
-        // A page that turns to `noindex` keeps its item until it is gone.
-        page.itemCount = listsPages ? max(page.itemCount, visit.items.count) : visit.items.count
+        // Only a sweep removes a page's item, and a possible copy gets its item when it is released.
+        let itemCount = visit.heldCopy == nil ? visit.items.count : 0
+        page.itemCount = listsPages ? max(page.itemCount, itemCount) : itemCount
         page.unkeyedCount = listsPages ? page.itemCount : visit.items.count { !$0.isKeyed }
+        page.coverage = visit.coverage
+        recordText()
         recordTrail()
         return true
     }
 
-    /// Stores, instead of emitting, the item of a page whose text was replaced by a short one. Returns
-    /// whether it did.
+    private func recordText() {
+        guard pass.keepsTexts, visit.heldCopy == nil else { return }
+        let key = pass.keys.row(.text, visit.id)
+        if let document = visit.document { rows.put(key, bytes: document.bytes) } else { rows.delete(key) }
+    }
+
+    /// Stores the page's item instead of emitting it, if it has to wait. Returns whether it did.
     private mutating func holdChange() throws(StoreError) -> Bool {
+        let key = pass.keys.row(.held, visit.id)
+        let earlier: HeldChange? = page.isHeld ? try rows.row(key) : nil
+        var change = try replacedText(after: earlier)
+        if let copy = visit.heldCopy {
+            let sketch = visit.reading?.sketch ?? TextSketch(bits: 0)
+            change =
+                change
+                ?? HeldChange(
+                    url: url.href, step: items.step, visit.items[0], text: visit.id.hash.low, sketch: sketch,
+                    previous: sketch, heldAt: earlier?.heldAt ?? now)
+            change?.copy = copy
+        }
+        if let change { rows.put(key, change) }
+        return change != nil
+    }
+
+    /// The change to hold for a page whose text was replaced by a short one.
+    private mutating func replacedText(after earlier: HeldChange?) throws(StoreError) -> HeldChange? {
         guard let reading = visit.reading, let text = reading.noticeDigest, page.hasContent, !pass.isPartial,
             !pass.confirmsRemovals || pass.revisits != nil, page.itemCount == 1, visit.items.count == 1,
             !visit.isIncomplete, try items.differs(visit.items[0])
-        else { return false }
+        else { return nil }
         let stored: SketchRow? = try rows.row(pass.keys.row(.sketch, visit.id))
         // Version 0.2 has no sketches. Selected fields can change under a text that many pages always share.
         guard stored.map({ !$0.sketch.resembles(reading.sketch) }) ?? (reading.digest != 0) else {
-            return false
+            return nil
         }
-        let key = pass.keys.row(.held, visit.id)
         var change = HeldChange(
             url: url.href, step: items.step, visit.items[0], text: text, sketch: reading.sketch,
             previous: stored?.sketch ?? TextSketch(bits: visit.id.hash.low), heldAt: now)
         change.replacement = visit.replacement
-        let earlier: HeldChange? = page.isHeld ? try rows.row(key) : nil
         if let earlier, earlier.text == text {
             // A confirmation is for what was withheld before the run, not for later outages.
             let isConfirmed = pass.confirmsRemovals && earlier.heldAt < pass.stamp
-            if isConfirmed || now - earlier.heldAt >= HistoryPass.horizonMs { return false }
+            if isConfirmed || now - earlier.heldAt >= HistoryPass.horizonMs { return nil }
             (change.heldAt, change.isWithheld) = (earlier.heldAt, earlier.isWithheld)
         } else {
             // A page that has a new text at each visit must not wait forever.
             if let earlier, !earlier.isWithheld { change.heldAt = earlier.heldAt }
             hasChanged = true
         }
-        rows.put(key, change)
-        return true
+        return change
     }
 
     private mutating func recordTrail() {

@@ -17,6 +17,12 @@ extension CrawlWarning {
         CrawlWarning("definition_changed", subject: module)
     }
 
+    static func fullPass(_ api: WebURL, because reason: String) -> CrawlWarning {
+        CrawlWarning(
+            "full_pass", subject: String(api.host), example: api.href,
+            cause: "the pass revisits the unchanged pages too, because \(reason)")
+    }
+
     static func historyElsewhere(module: String) -> CrawlWarning {
         CrawlWarning("history_elsewhere", subject: module)
     }

@@ -12,12 +12,12 @@ struct SketchRow: HistoryRow {
 }
 
 /// The item of a page whose text was replaced by a short one. It waits until the pass has shown whether
-/// many pages have turned into that text.
+/// many pages have turned into that text. The item of a possible copy waits too, for its canonical page.
 struct HeldChange: HistoryRow, Sendable {
     var url: String
     var step: String
     var item: PageVisit.Item
-    /// `PageReading.noticeDigest`.
+    /// `PageReading.noticeDigest`, or a number of the page's own if it waits only as a copy.
     var text: UInt64
     var sketch: TextSketch
     var previous: TextSketch
@@ -27,6 +27,7 @@ struct HeldChange: HistoryRow, Sendable {
     var isWithheld: Bool = false
     /// The page's new Markdown file, which is written when the item is emitted.
     var replacement: MarkdownFile?
+    var copy: HeldCopy?
 
     init(
         url: String, step: String, _ item: PageVisit.Item, text: UInt64, sketch: TextSketch,
@@ -52,11 +53,10 @@ struct HeldChange: HistoryRow, Sendable {
         let line = try reader.blob()
         item = PageVisit.Item(
             key: key, isKeyed: isKeyed, digest: digest, line: line, members: ChangeItem(line))
+        if !reader.isAtEnd { replacement = try MarkdownFile(&reader) }
         guard !reader.isAtEnd else { return }
-        let directory = try reader.text()
-        let href = try reader.text()
-        let content = try reader.blob()
-        replacement = (try? WebURL(href)).map { MarkdownFile(directory: directory, url: $0, text: content) }
+        copy = try HeldCopy(&reader)
+        item.strictDigest = try reader.sortable64()
     }
 
     func write(to writer: inout RowWriter) {
@@ -69,10 +69,10 @@ struct HeldChange: HistoryRow, Sendable {
         writer.byte(item.isKeyed ? 1 : 0)
         writer.sortable(item.digest)
         writer.blob(item.line)
-        guard let replacement else { return }
-        writer.text(replacement.directory)
-        writer.text(replacement.url.href)
-        writer.blob(replacement.text)
+        if replacement != nil || copy != nil { writer.file(replacement) }
+        guard let copy else { return }
+        copy.write(to: &writer)
+        writer.sortable(item.strictDigest ?? item.digest)
     }
 }
 

@@ -14,10 +14,12 @@ import MocraFastPath
 /// prefix | 7                                               TableSearchRow
 /// prefix | 8                                               CoverageRow
 /// prefix | 9                                               the directory of saved files
+/// prefix | 10 | host key | kind | id (16 bytes)            DocumentText
+/// prefix | 11 | host key | kind | id (16 bytes)            SourceRow
 /// ```
 struct HistoryKeys: Sendable {
     enum Kind: UInt8 {
-        case page, trail, item, sketch, held, orphan
+        case page, trail, item, sketch, held, orphan, text, source
 
         /// Version 0.2 reads section 2, and knows only the first three kinds.
         fileprivate var section: UInt8 {
@@ -26,6 +28,8 @@ struct HistoryKeys: Sendable {
             case .sketch: 4
             case .held: 5
             case .orphan: 6
+            case .text: 10
+            case .source: 11
             }
         }
     }

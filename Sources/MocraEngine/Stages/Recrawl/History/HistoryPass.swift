@@ -35,6 +35,14 @@ struct HistoryPass: Sendable {
     var actionRule: UInt64 = 0
     /// Set for a site crawl, whose history may know such links from a pass without credentials.
     var actionLinks: ActionLinks?
+    /// Whether the result must be what a new crawl for documents would give, so that a page that turns into
+    /// a copy is removed, and files without an item are deleted.
+    var wantsDocuments: Bool = false
+    /// Whether the history keeps the `DocumentText` of each page with an item.
+    var keepsTexts: Bool = false
+    var markdown: MarkdownDirectory?
+    /// Whether a crawl for documents must read the unchanged pages too, because an output needs them.
+    var needsAllPages: Bool = false
     /// Separates the keys of accounts and modules.
     private let salt: URLFingerprint
     /// By step.
@@ -113,6 +121,8 @@ struct HistoryPass: Sendable {
 
     func inputDigest(of page: PendingRequest) -> UInt64 {
         var digest = header.definition ^ module.stepIdentities[page.nodeIndex].low ^ actionRule
+        // A page that an ordinary pass has read has no stored text or coverage.
+        if wantsDocuments { digest = ~digest }
         // An input's validators are only for the URL that sent them.
         if module.isList { return digest &+ page.request.url.fingerprint.low }
         for (name, value) in page.request.meta where name != RepeatedRequest.metaKey {
@@ -142,11 +152,12 @@ struct HistoryPass: Sendable {
                 hash = page.hash.mixed(with: URLFingerprint(high: 0, low: position))
                 position += 1
             }
+            let (own, reading) = (self.hash(of: line, item), output.reading)
             return PageVisit.Item(
                 key: hash.mixed(with: salt), isKeyed: key != nil,
-                digest: ItemDigest.of(hash: self.hash(of: line, item, output.reading)), line: line,
-                members: item,
-                bodyDigest: output.reading?.bodyDigest ?? 0)
+                digest: ItemDigest.of(hash: own &+ (module.listsPages ? reading?.digest ?? 0 : 0)),
+                line: line, members: item, bodyDigest: reading?.bodyDigest ?? 0,
+                strictDigest: reading?.strictDigest.map { own &+ $0 })
         }
     }
 
@@ -157,6 +168,7 @@ struct HistoryPass: Sendable {
             return rules.digest(ofItem: stored.json, ignoring: [])
                 == rules.digest(ofItem: found.line, ignoring: [])
         }
+        if let strict = found.strictDigest, ItemDigest.haveSameHash(stored.digest, strict) { return true }
         guard ItemDigest.isFromOtherVersion(stored.digest) else { return false }
         // Version 0.2 hashed the members as they are written.
         let noise = Self.siteNoise.filter(ignoredNames.contains).map(ChangeItem.quoted)
@@ -165,16 +177,26 @@ struct HistoryPass: Sendable {
 
     /// An item's hash. The comparison rules apply here only in a site crawl: other modules store the item
     /// itself, so `isSame` applies the rules when the hashes differ.
-    private func hash(of line: [UInt8], _ item: ChangeItem, _ reading: PageReading?) -> UInt64 {
+    private func hash(of line: [UInt8], _ item: ChangeItem) -> UInt64 {
         guard module.listsPages else { return item.digest(ignoring: []) }
-        return rules.digest(ofItem: line, ignoring: ignoredNames) &+ (reading?.digest ?? 0)
+        return rules.digest(ofItem: line, ignoring: ignoredNames)
+    }
+
+    /// Deletes the file that a page's stored item names, if the page's new item has another file or none.
+    func deleteFormerFile(of item: PageVisit.Item, host: UInt64, url: WebURL) async throws {
+        guard wantsDocuments, let markdown,
+            let stored: ItemRow = try reader.row(keys.row(.item, HistoryKeys.ID(host: host, hash: item.key))),
+            case let former = MarkdownFile.path(inItem: stored.json) ?? MarkdownFile.usualPath(of: url),
+            former != MarkdownFile.path(inItem: item.line)
+        else { return }
+        try await markdown.delete(former, of: url)
     }
 
     // MARK: Conditional requests
 
     /// The validators to send for a page, if its stored trail can stand in for its content.
     func validators(for page: PendingRequest) throws(StoreError) -> Validators? {
-        guard page.fallsBackFor == 0, Self.mayBeConditional(page.request),
+        guard page.fallsBackFor == 0, !needsAllPages, Self.mayBeConditional(page.request),
             let row = try reader.page(id(of: page.request, step: page.nodeIndex)), !row.validators.isEmpty,
             row.inputDigest == inputDigest(of: page), !isUndelivered(row.sentAt), row.readAt >= restoredAt
         else { return nil }

@@ -127,6 +127,8 @@ struct PageRow: HistoryRow, Sendable {
     /// Whether its last reading had no `PageReading.Problem`. Version 0.2 did not check that.
     var wasHealthy = false
     var revisit = RevisitMachine.State()
+    /// Set if a change source knows the page.
+    var coverage: PageCoverage?
 
     init(url: String, step: String) { (self.url, self.step) = (url, step) }
 
@@ -151,6 +153,7 @@ struct PageRow: HistoryRow, Sendable {
         revisit.visits = Double(try reader.number()) / 1_000
         revisit.changes = Double(try reader.number()) / 1_000
         revisit.observedMs = Double(try reader.number())
+        if !reader.isAtEnd { coverage = try PageCoverage(&reader) }
     }
 
     func write(to writer: inout RowWriter) {
@@ -179,8 +182,11 @@ struct PageRow: HistoryRow, Sendable {
         for value in [revisit.visits * 1_000, revisit.changes * 1_000, revisit.observedMs] {
             writer.number(UInt64(value))
         }
+        coverage?.write(to: &writer)
     }
 }
+
+extension DocumentText: HistoryRow {}
 
 /// The last version of one item.
 struct ItemRow: HistoryRow, Sendable {
@@ -204,7 +210,7 @@ struct ItemRow: HistoryRow, Sendable {
     /// The complete readings that lacked it, and when the last of them was counted.
     var misses = 0
     var missedAt: Int64 = 0
-    /// What its removal says: the item, or only its URL in a site crawl.
+    /// What its removal says: the item, or only its URL and file in a site crawl.
     var json: [UInt8] = []
 
     init(createdAt: Int64) { self.createdAt = createdAt }

@@ -61,6 +61,8 @@ struct ItemRecorder {
         } else {
             result.counts.unchanged += 1
         }
+        // Up to version 0.7, it had no path.
+        if isSame, listsPages, pass.markdown != nil { item.json = identifying(found) }
         (item.digest, item.step) = (found.digest, step)
         rows.put(key, item)
     }
@@ -86,18 +88,20 @@ struct ItemRecorder {
 
     /// What the removal of a page's item says about it.
     private func identifying(_ found: PageVisit.Item) -> [UInt8] {
+        let path: String? = pass.markdown == nil ? nil : MarkdownFile.path(inItem: found.line)
         // A list's rows are valid JSON.
         guard pass.module.isList,
             let input = (try? JSONDocument(found.line.span, faults: ExtractionFaults()))?.root["input"]?.text
-        else { return Self.json(url: url.href) }
-        return Self.json(url: url.href, input: input)
+        else { return Self.json(url: url.href, path: path) }
+        return Self.json(url: url.href, input: input, path: path)
     }
 
-    static func json(url: String, input: String? = nil) -> [UInt8] {
+    static func json(url: String, input: String? = nil, path: String? = nil) -> [UInt8] {
         var writer = JSONWriter()
         writer.beginObject()
         if let input { writer.field("input", input) }
         writer.field("url", url)
+        if let path { writer.field(MarkdownFile.pathField, path) }
         writer.endObject()
         return writer.bytes
     }

@@ -18,10 +18,12 @@ struct PageVisit: Sendable {
         let key: URLFingerprint
         let isKeyed: Bool
         var digest: UInt64
-        let line: [UInt8]
-        let members: ChangeItem
+        var line: [UInt8]
+        var members: ChangeItem
         /// `PageReading.bodyDigest`.
         var bodyDigest: UInt64 = 0
+        /// Its digest with `PageReading.strictDigest`.
+        var strictDigest: UInt64?
     }
 
     let id: HistoryKeys.ID
@@ -44,6 +46,11 @@ struct PageVisit: Sendable {
     var doubts: UInt64 = 0
     var reading: PageReading?
     var replacement: MarkdownFile?
+    /// Whether `noindex` has kept the page from getting an item.
+    var isUnindexed: Bool = false
+    var document: DocumentText?
+    var heldCopy: HeldCopy?
+    var coverage: PageCoverage?
     /// The `lastmod` times of a sitemap or feed, for pages of the same host.
     var announcements: [(page: HistoryKeys.ID, lastModified: Int64)] = []
 
@@ -94,8 +101,10 @@ struct PageVisit: Sendable {
         // The item of a file comes from another page.
         if module.nodes[page.nodeIndex].rules?.reach != .itemFile { reading = output.reading }
         replacement = output.replacement
+        isUnindexed = module.isSiteCrawl && output.skips[.noindex] != nil
         itemStep = output.itemStep.flatMap(module.nodeIndex) ?? page.nodeIndex
         items = pass.items(of: output, on: id, step: itemStep, &warnings, url: url)
+        if items.count == 1 { (document, heldCopy) = (output.document, output.heldCopy) }
         // A temporary redirect's target often has a changing token, so its item is not compared.
         if module.listsPages, outcome == .temporaryRedirect {
             for index in items.indices { items[index].digest = 0 }

@@ -30,6 +30,8 @@ struct RemovalMachine: Sendable {
     let isComplete: Bool
     /// Whether a mass removal is emitted.
     let confirms: Bool
+    /// Whose pages this pass has skipped.
+    var sources: RefreshedSources = RefreshedSources()
     /// Pages whose last attempt failed, in this pass.
     private(set) var failures = 0
     /// Pages with items that this pass has not read.
@@ -123,7 +125,9 @@ struct RemovalMachine: Sendable {
             let isWitness = id == lastContent?.id && latestGoneSince >= page.readAt
             return isWitness || hasSuspects && page.isList ? .expedite : .keep
         }
-        guard page.triedAt < pass.stamp, page.itemCount == 0 || page.request.isEmpty else { return .keep }
+        guard page.triedAt < pass.stamp, page.itemCount == 0 || page.request.isEmpty,
+            !sources.vouch(for: page, pass)
+        else { return .keep }
         return pass.module.listsPages || isComplete || now - page.triedAt > HistoryPass.horizonMs
             ? .forget : .keep
     }

@@ -1,0 +1,89 @@
+import MocraFastPath
+
+/// MediaWiki's recent changes, which name the titles that were edited, created, moved or deleted.
+///
+/// Source: https://www.mediawiki.org/wiki/API:RecentChanges
+struct MediaWikiSource: ChangeSource {
+    private static let categoryNamespace: Int = 14
+    /// The kinds of log entry after which their page exists.
+    private static let creatingActions: Set<String> = ["restore", "upload", "interwiki"]
+    /// The variables that describe a page to its scripts. They precede its text.
+    private static let variables = TextPattern(
+        literal: #""(?<name>wg(?:PageName|RedirectedFrom|NamespaceNumber|Action|(?:Cur)?RevisionId))":"#
+            + #"\s*(?<value>"(?:[^"\\]|\\.)*"|-?\d+)"#)
+
+    func subject(of page: borrowing Response) -> SourceSubject? {
+        guard let api = page.ownLink(rel: "edituri"), api.path.hasSuffix("/api.php") else { return nil }
+        let scripts = page.document.css("head script").nodes.map { Array($0.writtenText.utf8) }
+        var values: [String: JSONNode] = [:]
+        for match in TextMatches(Self.variables, in: scripts, faults: ExtractionFaults()) {
+            guard let name = match["name"], let value = match["value"] else { continue }
+            values[name] = (try? JSONDocument(value))?.root
+        }
+        guard let title = values["wgPageName"]?.text, let namespace = values["wgNamespaceNumber"]?.int,
+            namespace >= 0, values["wgAction"]?.text == "view",
+            values["wgRevisionId"]?.int == values["wgCurRevisionId"]?.int
+        else { return nil }
+        let alias = values["wgRedirectedFrom"]?.text
+        return SourceSubject(
+            kind: Profile.ChangeSource.Kind.mediaWiki.rawValue,
+            base: String(api.path.dropLast("api.php".count)),
+            name: alias ?? title, shownName: alias == nil ? nil : title, group: namespace,
+            isList: namespace == Self.categoryNamespace)
+    }
+
+    func read(_ api: WebURL, route: String, into reading: inout SourceReading) async throws {
+        let parameters: [(name: String, value: String)] = [
+            ("action", "query"), ("format", "json"), ("meta", "siteinfo"), ("list", "recentchanges"),
+            ("rctype", "edit|new|log"), ("rcprop", "title|timestamp|ids|loginfo"), ("rclimit", "500"),
+        ]
+        var continuation: [(name: String, value: String)] = []
+        var oldest: Int64 = .max
+        repeat {
+            let root = try await reading.get(api.href, parameters + continuation).root
+            guard let changes = root["query"]?["recentchanges"], changes.kind == .array,
+                let articlePath = root["query"]?["general"]?["articlepath"]?.text
+            else { throw root["error"] == nil ? SourceFault.malformed : SourceFault("reports an error") }
+            for change in changes.elements {
+                oldest = min(oldest, try add(change, at: articlePath, on: api, to: &reading))
+            }
+            continuation = root["continue"]?["rccontinue"].map { [("rccontinue", $0.text)] } ?? []
+        } while !continuation.isEmpty && oldest >= reading.earliestTime
+        // The oldest changes get pruned, so only one from before the last pass shows that none is missing.
+        guard oldest <= reading.since?.time ?? .max else {
+            throw SourceFault("does not reach back to the last pass")
+        }
+    }
+
+    /// Returns the change's time.
+    private func add(
+        _ change: JSONNode, at articlePath: String, on api: WebURL, to reading: inout SourceReading
+    )
+        throws(SourceFault) -> Int64
+    {
+        guard let id = change["rcid"]?.int, let stamp = change["timestamp"],
+            let time = WallClockInstant(archived: stamp.text)?.milliseconds
+        else { throw .malformed }
+        guard reading.isNews("\(id)", at: time) else { return time }
+        let exists =
+            change["type"]?.text != "log" || Self.creatingActions.contains(change["logaction"]?.text ?? "")
+        let target = change["logtype"]?.text == "move" ? change["logparams"] : nil
+        let pages = [
+            (change["title"], change["ns"], exists), (target?["target_title"], target?["target_ns"], true),
+        ]
+        for case (let title?, let namespace, let exists) in pages {
+            let name = title.text.replacing(" ", with: "_")
+            let subject = SourceReading.subject(name)
+            reading.changed.insert(subject)
+            // As the wiki spells a title in its own links.
+            let encoded = PercentEncoding.encoded(name.utf8, marks: "-._~;@$!*(),/:")
+            guard exists, let url = try? WebURL(articlePath.replacing("$1", with: encoded), base: api) else {
+                continue
+            }
+            reading.entries.append(
+                SourceReading.Entry(subject: subject, url: url, group: namespace?.int ?? 0, isNominated: true)
+            )
+        }
+        return time
+    }
+}
