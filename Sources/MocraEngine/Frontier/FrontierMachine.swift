@@ -213,7 +213,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// The next action at `now`. The caller repeats this until it gets `.wait` or `.idle`.
     ///
     /// - Parameters:
-    ///   - review: Decides about a link before its first fetch. Nil fetches all.
+    ///   - review: Decides about a URL before its first fetch. Nil fetches all.
     ///   - gate: Whether a request's module lets it go when its host is ready. Nil allows all.
     mutating func next(
         at now: LoopInstant, reviewing review: (any TurnReview<Payload>)? = nil,
@@ -255,7 +255,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             let step = hosts[host].next(at: now, table)
             var isWasteful = false
             var diversion: FrontierAction?
-            if let review, case .fetch(let id)? = step, table[id].isJudged {
+            if let review, case .fetch(let id)? = step, table[id].starts == 0 {
                 let turn = review.turn(of: id, table[id], isHostBusy: workingSet.hasLeases(host))
                 if case .fetch(true) = turn { isWasteful = true }
                 diversion = divert(id, turn, at: now)

@@ -16,6 +16,7 @@ from Content.sites import (
     start,
     wait_until,
 )
+from Jobs.support import Fleet, run_of
 
 
 def alias(topic, target, more="<p>(Redirected from Old name)</p>"):
@@ -106,3 +107,15 @@ def test_waiting_rows_outlast_the_process(lab, ending):
     run(lab, "crawl", "--resume=state")
     paths = [item["url"].removeprefix(site.url) for item in read_items(lab.directory / "items.jsonl")]
     assert sorted(paths) == ["/", "/ants", "/gate", "/own"]
+
+
+@pytest.mark.parametrize("shards", [0, pytest.param(4, marks=[pytest.mark.slow, pytest.mark.cluster])])
+def test_a_job_drops_copies(lab, shards):
+    pages = {"/early": alias("ants", "/ants"), "/ants": article("ants"), "/late": alias("ants", "/ants")}
+    site = chain(lab, pages | {"/own": alias("bees", "/missing")})
+    fleet = Fleet(lab, size=2 * bool(shards), shards=shards)
+    done = fleet.submit(site.url, "--documents", "--json")
+    assert done.returncode == 0, done.stderr
+    paths = [row["url"].removeprefix(site.url) for row in fleet.rows(run_of(done))]
+    # A shard holds no row back.
+    assert sorted(paths) == ["/", "/ants", *["/early"] * bool(shards), "/own"]

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 from Content.copies import alias
-from Content.sites import Reply, article, files_in, links
+from Content.sites import Reply, Skip, article, files_in, links, wait_until
 from Recrawl.passes import articles
 from Recrawl.recrawls import Crawl, changes
 
@@ -108,3 +108,32 @@ def test_known_documents_come_first(lab, limit):
     for _ in range(2):
         found += changes(crawl.run(f"--max-pages={limit}", code=4))
     assert set(found) == {("changed", path) for path in ("/", *(f"/{name}" for name in TOPICS))}
+
+
+def test_a_continuous_crawl_drops_copies_and_deletes_files(lab):
+    site = articles(lab, **TOPICS, old="", own="")
+    site.pages |= {"/old": alias(TOPICS["a"], "/a"), "/own": alias("its own", "/a")}
+    folder = lab.directory / "pages" / site.folder
+    crawl = Crawl(lab, site.url, "--revisit=1s..2s", "--documents", "--markdown-dir", folder.parent)
+    crawl.arguments += ["--robots=obey"]
+    crawl.start()
+    wait_until("the page that is no copy", (folder / "own.md").exists)
+    site.pages["/b"] = article("nothing", NOINDEX)
+    wait_until("the removal", lambda: ("removed", "/b") in changes(crawl.items))
+    assert files_in(folder) == {f"{name}.md" for name in ("index", "own", *"acdefgh")}
+
+
+@pytest.mark.slow
+@pytest.mark.upgrade
+def test_a_removal_names_a_file_of_the_last_release(lab):
+    if not (released := lab.options.released):
+        raise Skip("it needs --released")
+    site = articles(lab, **TOPICS)
+    current, lab.binary = lab.binary, released
+    crawl, folder = mirror(lab, site)
+    lab.binary = current
+    del site.pages["/a"]
+    assert [item["markdown_path"] for item in crawl.run()] == [f"{site.folder}/a.md"]
+    del site.pages["/b"]
+    assert changes(crawl.run("--documents")) == [("removed", "/b")]
+    assert not (folder / "b.md").exists()

@@ -101,7 +101,8 @@ def test_only_named_and_uncovered_pages_are_fetched(lab):
     assert crawl.summary["changes"]["unchanged"] == 16
     why = run(lab, "why", wiki.url + "/wiki/Index", "--state", crawl.state).stdout
     assert "has not changed" in why
-    assert crawl.run() == [] and wiki.visits() == set()
+    # A new page that arrives before the list is stored gets a second visit.
+    assert crawl.run() == [] and wiki.visits() <= {"Unlinked_(new)"}
 
 
 def test_a_change_is_found_after_a_failure_a_limit_or_a_kill(lab):
@@ -174,10 +175,24 @@ def test_other_options_make_a_full_pass(lab):
         assert wiki.visits() == {"Index", *TITLES}, flag
 
 
-def test_the_list_keeps_the_delay_and_a_skipped_page_takes_none(lab):
+def test_the_list_keeps_the_delay_and_a_skipped_page_uses_no_budget(lab):
     wiki, crawl = first_pass(lab)
     wiki.edit("Index", wiki.texts["Index"] + " And more.")
     wiki.times.clear()
-    crawl.run("--delay=300")
+    crawl.run("--delay=300", "--max-pages=5")
     assert wiki.visits() == {"Index"} and crawl.summary["skipped"]["unchanged"] == 20
     assert min(later - earlier for earlier, later in pairwise(wiki.times[1:])) > 0.25
+
+
+def test_the_entries_of_a_sitemap_are_skipped_too(lab):
+    wiki = Wiki(lab)
+    entries = "".join(f"<url><loc>{wiki.url}/wiki/{title}</loc></url>" for title in TITLES)
+    wiki.pages["/sitemap.xml"] = Reply(f"<urlset>{entries}</urlset>", "application/xml")
+    crawl = Crawl(lab, wiki.url + "/wiki/Main_Page", "--documents", "--changes", "--sitemap")
+    # Pages that arrive before the list of changes are revisited once.
+    for _ in range(2):
+        crawl.run()
+    wiki.visits()
+    wiki.edit("Page_A", "An edit.")
+    assert changes(crawl.run()) == [("changed", "/wiki/Page_A")]
+    assert wiki.visits() == {"Page_A"}

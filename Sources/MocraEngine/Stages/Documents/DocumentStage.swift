@@ -54,8 +54,8 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         PendingRequest
     > {
         let page: PendingRequest = entry.payload
-        guard order.isWatched[page.moduleIndex], page.nodeIndex == 0, page.request.priority == 0,
-            !page.isRedirect
+        guard entry.isJudged, order.isWatched[page.moduleIndex], page.nodeIndex == 0,
+            page.request.priority == 0, !page.isRedirect
         else { return .fetch(isWasteful: false) }
         guard let note = LinkNote(page.request) else {
             guard entry.priority == 0, settings.ranksLinks, yields.isSuspect(entry.url, nil) else {

@@ -6,7 +6,25 @@ import MocraFastPath
 /// documents are queued. A page that a source vouches for is then skipped, whichever link leads to it.
 ///
 /// Isolation: any thread.
-final class Refresh: FetchStage, OutputStage {
+final class Refresh: OutputStage {
+    /// Skips a page when its turn comes, so that it costs neither its host's delay nor a part of a budget.
+    private final class Skipping: TurnReview {
+        private let refresh: Refresh
+        private let next: (any TurnReview<PendingRequest>)?
+
+        init(_ refresh: Refresh, next: (any TurnReview<PendingRequest>)?) {
+            self.refresh = refresh
+            self.next = next
+        }
+
+        func turn(of id: RequestID, _ entry: RequestEntry<PendingRequest>, isHostBusy: Bool)
+            -> Turn<PendingRequest>
+        {
+            if refresh.vouches(for: entry.payload) { return .skip(.unchanged) }
+            return next?.turn(of: id, entry, isHostBusy: isHostBusy) ?? .fetch(isWasteful: false)
+        }
+    }
+
     private enum Work: Sendable {
         case running(Task<Void, Never>)
         case done
@@ -29,23 +47,18 @@ final class Refresh: FetchStage, OutputStage {
 
     func addStages(to pipeline: Pipeline) {
         guard applications != nil else { return }
-        pipeline.beforeFetch.append(self)
+        pipeline.turn = Skipping(self, next: pipeline.turn)
         pipeline.output.append(self)
     }
 
-    func prepare(_ attempt: Attempt) -> StageResult {
-        guard let pass = passes[attempt.module], !attempt.page.isStart else { return .next }
-        let id = pass.id(of: attempt.page.request, step: attempt.page.nodeIndex)
-        do throws(StoreError) {
-            guard let page = try pass.reader.page(id), page.triedAt < pass.stamp,
-                let key = page.coverage?.source,
-                try pass.source(key, host: id.host).map(pass.reliesOn) == true,
-                RefreshedSources(keys: [key]).vouch(for: page, pass)
-            else { return .next }
-            return .end(.filter(.unchanged))
-        } catch {
-            return .end(.failRun(.store(error)))
-        }
+    private func vouches(for page: PendingRequest) -> Bool {
+        guard let pass = passes[page.moduleIndex], !page.isStart else { return false }
+        let id = pass.id(of: page.request, step: page.nodeIndex)
+        // The page's visit reports a row that cannot be read.
+        guard let row = try? pass.reader.page(id), row.triedAt < pass.stamp, let key = row.coverage?.source,
+            let source = try? pass.source(key, host: id.host), pass.reliesOn(source)
+        else { return false }
+        return RefreshedSources(keys: [key]).vouch(for: row, pass)
     }
 
     func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
