@@ -1,5 +1,7 @@
 """A site crawl fetches likely documents first, and still fetches everything."""
 
+from itertools import pairwise
+
 import pytest
 from Content.sites import FAST, Lab, Site, crawl, run, warnings
 from Documents.wikis import ARTICLES, NAMES, page, wiki
@@ -62,3 +64,13 @@ def test_a_list_without_items_that_leads_to_documents_is_not_put_last(lab: Lab) 
     site = Site(lab, pages | {"/": page("Start", sorted_views | {"/?from=0": "Older"})})
     crawl(lab, site, "--no-state", *SERIAL)
     assert last_article(site) < 100, site.paths
+
+
+@pytest.mark.parametrize("flag", ["--no-state", "--fresh", "--documents"])
+def test_a_long_chain_of_named_links_does_not_hold_back_the_others(lab: Lab, flag: str) -> None:
+    stories = {f"/story?id={name}": "Read more" for name in NAMES[:10]}
+    pages = {path: page(path) for path in stories}
+    pages |= {f"/events/{a}": page(a, {f"/events/{b}": b}) for a, b in pairwise(NAMES)}
+    site = Site(lab, pages | {"/": page("Start", stories | {f"/events/{NAMES[0]}": NAMES[0]})})
+    items, _ = crawl(lab, site, flag, "--max-pages=40", "--concurrency=1", "--delay=100", code=4)
+    assert set(stories) <= set(items) and len(items) == 40

@@ -112,6 +112,19 @@ def test_archives_are_fetched_without_a_whole_sitemap(lab: Lab, path: str, reply
     assert set(items) == {"/", *POSTS, *ARCHIVES} and set(warnings(summary)) == {"left_out"}
 
 
+def test_a_resume_fetches_the_sitemaps_entries_that_look_like_archives(lab: Lab) -> None:
+    site = blog(lab)
+    posts = [f"/blog/category/post-{number}/" for number in range(12)]
+    entries = "".join(f"<url><loc>{site.url}{path}</loc></url>" for path in posts)
+    site.pages |= {path: page(path) for path in posts}
+    site.pages["/blog/wp-sitemap-posts-post-1.xml"] = Reply(f"<urlset>{entries}</urlset>", "application/xml")
+    site.pages["/"] = page("Home", {url: url[1:] for url in posts + ARCHIVES}, WORDPRESS)
+    crawl(lab, site, "--documents", "--state", "state", "--concurrency=1", "--max-pages=9", code=4)
+    assert 0 < len(set(posts) & set(site.paths)) < len(posts)
+    run(lab, "crawl", "--resume", "state", "--max-pages=100")
+    assert set(posts) <= set(site.paths) and not set(ARCHIVES) & set(site.paths)
+
+
 def test_a_later_pass_fetches_the_archives_once_the_sitemap_is_off(lab: Lab) -> None:
     site = blog(lab)
     crawl(lab, site, "--documents", "--changes")
@@ -152,7 +165,7 @@ def test_the_guides_profile_works(lab: Lab) -> None:
     [
         ((OWN, ""), "profiles: found 0"),
         (("views", "vews"), "own.toml:5: profiles[0].vews: no such key; did you mean views?"),
-        (("^/print/", "(print"), "own.toml:5: profiles[0].views"),
+        (("^/print/", "(print"), "own.toml:5: profiles[0].views: the regular expression"),
         (("css =", "text ="), "marks[0].css: missing"),
         (("views", "lists"), "add sitemap"),
         (("views", 'sitemap = { url = "//other.test/" }\nviews'), "relative to the application's base"),

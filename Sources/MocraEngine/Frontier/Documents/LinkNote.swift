@@ -35,6 +35,8 @@ struct LinkNote: Sendable {
     /// Units: Unicode scalars.
     static let textMax: Int = 40
     static let key: String = "mocra_link"
+    /// The lowest result of `priority(of:)`.
+    static let priorityMin: Int = -7
 
     var kind: Kind = .link
     var tier: Tier = .new

@@ -28,6 +28,9 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         }
     }
 
+    /// How many levels likely documents may get ahead of their host's other links.
+    private static let leadLevelsMax: Int = 16
+
     let missingPages: MissingPages = MissingPages()
     private let order: DocumentOrder
     private let settings: FrontierConfiguration
@@ -36,8 +39,7 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
     private var accounts: ListAccounts
     private var readings: PageNotes<Reading> = PageNotes()
     private var exclusions: PageNotes<CrawlWarning> = PageNotes()
-    /// The hashes of the URLs that sitemaps have listed. A link may have queued them first.
-    private var listed: RecentTable<Bool> = RecentTable(generationMax: 1 << 17)
+    private var listed: SitemapEntries
     /// By host, whether the links of its last page may still be on their way to the frontier.
     private var isUnsettled: RecentTable<Bool> = RecentTable(generationMax: 1 << 12)
 
@@ -46,6 +48,7 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         settings = order.context.plan.configuration.frontier
         samples = PatternSamples(order.rows)
         accounts = ListAccounts(order.rows)
+        listed = SitemapEntries(order.context)
     }
 
     // MARK: Turns
@@ -57,7 +60,9 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         guard entry.isJudged, order.isWatched[page.moduleIndex], page.nodeIndex == 0,
             page.request.priority == 0, !page.isRedirect
         else { return .fetch(isWasteful: false) }
-        guard let note = LinkNote(page.request) else {
+        let note: LinkNote? = LinkNote(page.request)
+        if yieldsToShallowerLinks(entry, note) { return .later(page, priority: LinkNote.priorityMin) }
+        guard let note else {
             guard entry.priority == 0, settings.ranksLinks, yields.isSuspect(entry.url, nil) else {
                 return .fetch(isWasteful: entry.priority == LinkNote.Tier.suspect.priority)
             }
@@ -76,12 +81,19 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         return .fetch(isWasteful: false)
     }
 
+    /// Whether the URL ends the lead of a chain of links. A calendar names its months without end.
+    private func yieldsToShallowerLinks(_ entry: Entry, _ note: LinkNote?) -> Bool {
+        entry.depth > 0 && entry.depth % Self.leadLevelsMax == 0 && settings.ranksLinks
+            && entry.priority > LinkNote.priorityMin && entry.priority == (note?.priority(of: entry.url) ?? 0)
+            && order.reader.ranksLinks(on: entry.url.host)
+    }
+
     /// The turn of a URL that is left out, or may be. Nil for any other.
     private func exclusion(of id: RequestID, _ entry: Entry, _ note: LinkNote, isHostBusy: Bool)
         -> Turn<PendingRequest>?
     {
         let (url, hash): (WebURL, UInt64) = (entry.url, entry.url.fingerprint.low)
-        guard listed[hash] == nil else { return nil }
+        guard note.kind != .link || note.isAboutPage, !listed.contains(hash) else { return nil }
         // A resume may have other profiles.
         if note.kind != .link, profile(of: note)?.kind(of: url, base: note.base) != note.kind { return nil }
         switch note.kind {
@@ -94,8 +106,7 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
             if isCovered != false, mustWait(url.host, isBusy: isHostBusy) { return .wait }
             return isCovered == true ? leaveOut(id, url, note) : nil
         case .link:
-            guard note.isAboutPage, let next = nextTier(entry, note, isNamed: order.reader.named[hash] != nil)
-            else {
+            guard let next = nextTier(entry, note, isNamed: order.reader.named[hash] != nil) else {
                 return nil
             }
             guard note.tier == .last else { return later(entry, note, next) }
@@ -173,7 +184,7 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         guard case .commit = verdict else { return verdict }
         if settings.wantsDocuments {
             isUnsettled.update(attempt.url.host.stableHash, default: true) { $0 = true }
-            if attempt.page.nodeIndex != 0 || attempt.page.isStart { rememberEntries(of: attempt.output) }
+            if attempt.page.nodeIndex != 0 || attempt.page.isStart { listed.add(entriesOf: attempt) }
         }
         // The target of a redirect only inherits the note.
         guard attempt.page.nodeIndex == 0, !attempt.page.isRedirect else { return verdict }
@@ -196,13 +207,5 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         let isRefusal: Bool = !hasItem && (reading.isNofollow || note.isNofollow)
         samples.count(attempt, for: note.patternKey(of: attempt.url), isRefusal: isRefusal)
         if !isRefusal, let source = note.source { samples.count(attempt, for: source, isRefusal: false) }
-    }
-
-    private func rememberEntries(of output: NodeOutput) {
-        for requests in output.entrySlices {
-            for request in requests where request.node == SitePage.key {
-                listed.update(request.url.canonicalView.fingerprint.low, default: true) { _ in }
-            }
-        }
     }
 }

@@ -58,6 +58,9 @@ final class LinkReader: OutputStage {
         read(&output, of: response, module: call.module)
     }
 
+    /// Whether some links to this host may have been put behind others.
+    func ranksLinks(on host: Substring) -> Bool { wantsDocuments || dynamicHosts[host.stableHash] != nil }
+
     private func isWorthReading(_ output: NodeOutput, on host: Substring) -> Bool {
         guard pagesLeft.load(ordering: .relaxed) > 0 else { return false }
         if dynamicHosts[host.stableHash] == nil {

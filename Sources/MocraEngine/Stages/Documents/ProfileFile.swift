@@ -124,7 +124,11 @@ extension TableReader {
     }
 
     private func pattern(_ value: FileValue, _ key: String) -> TextPattern? {
-        compile(value, key) { text throws(ExtractionError) in try TextPattern(text) }
+        if let text = value.string, let reason = URLPatternMistake.fault(of: text) {
+            fault(key, value, reason)
+            return nil
+        }
+        return compile(value, key) { text throws(ExtractionError) in try TextPattern(text) }
     }
 
     private func compile<Value>(
