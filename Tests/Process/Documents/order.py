@@ -37,8 +37,11 @@ def test_a_depth_limit_keeps_the_levels_apart(lab: Lab, flag: str) -> None:
     items, _ = crawl(lab, site, flag, "--depth", "5", *SERIAL)
     order = [(items[path]["depth"], path.startswith("/tool")) for path in site.paths[1:]]
     assert len(order) == 1 + 31 + 30
-    # The first link with each text is named.
-    assert order[6:] == sorted(order[6:])
+    depths = [depth for depth, _ in order]
+    assert depths == sorted(depths)
+    # The first link with each text is named. With a store, a page's links can arrive after the next fetch.
+    if flag == "--no-state":
+        assert order[6:] == sorted(order[6:])
 
 
 def test_a_limit_that_leaves_only_tools_advises_documents(lab: Lab) -> None:

@@ -105,6 +105,12 @@ def test_only_named_and_uncovered_pages_are_fetched(lab):
     assert crawl.run() == [] and wiki.visits() <= {"Unlinked_(new)"}
 
 
+def test_the_first_page_of_a_content_namespace_is_found(lab):
+    wiki, crawl = first_pass(lab)
+    wiki.edit("Help:Saws", "How to hold one.", namespace=12)
+    assert changes(crawl.run()) == [("new", "/wiki/Help:Saws")]
+
+
 def test_a_change_is_found_after_a_failure_a_limit_or_a_kill(lab):
     wiki, crawl = first_pass(lab)
     for title in ("Page_A", "Page_B", "New"):

@@ -19,9 +19,12 @@ package struct ComparisonRules: Sendable, Equatable {
         literal: #"(?i)\b(?:(?:about|over|almost|less than) )?(?:(?:\d{1,3}|an?|one|a few) ?"#
             + #"(?:(?:second|sec|minute|min|hour|hr|day|week|wk|month|mo|yr|moment)s?\.?|[smhdwy]"#
             + #"|years?(?! ago[.,]))(?:,| and)? ){1,3}ago\b|\b(?:just now|yesterday)\b(?![.,])"#
-            + #"|\b(?:vor|il y a|hace) (?:\d{1,3}|eine[mr]|une?|una) (?:se[kcg][ou]nd|minut|stunde|heure"#
-            + #"|hora|tag|jour|día|woche|sema[in]|monat|mois|mes|jahr|an|año)\w{0,3}\b"#
-            + #"|\d{1,3} ?(?:秒|分钟|分鐘|分|小时|小時|時間|天|日|周|週間|个月|か月)前"#)
+            + #"|\b(?:vor|il y a|hace) (?:\d{1,3}|eine[mr]|une?|una) (?:sekunde|seconde|segundo|minut[eo]"#
+            + #"|stunde|heure|hora|tag|jour|día|woche|semaine|semana|monat|mois|mes|jahr|an|año)"#
+            + #"(?:e?[ns])?\b"#
+            // After a month or before more words, 前 marks a deadline.
+            + #"|(?<![月\d])(?<!月 )\d{1,3} ?(?:秒|分钟|分鐘|分|小时|小時|時間|天|日|周|週間|个月|か月)"#
+            + #"前(?![\p{Han}\p{Hiragana}])"#)
     /// A longer block is prose, whose ages were written by its author.
     private static let labelBytesMax: Int = 120
     /// URL parameters whose names say that they authorize or track a request, and Cloudflare's encrypted

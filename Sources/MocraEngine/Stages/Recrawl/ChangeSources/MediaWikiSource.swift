@@ -80,10 +80,19 @@ struct MediaWikiSource: ChangeSource {
             guard exists, let url = try? WebURL(articlePath.replacing("$1", with: encoded), base: api) else {
                 continue
             }
+            let group = Self.group(of: namespace?.int ?? 0)
             reading.entries.append(
-                SourceReading.Entry(subject: subject, url: url, group: namespace?.int ?? 0, isNominated: true)
-            )
+                SourceReading.Entry(subject: subject, url: url, group: group, isNominated: true))
         }
         return time
+    }
+
+    /// A new page is always wanted in the project's, the files', the help and a wiki's own namespaces. In
+    /// others, such as those of users and discussions, it is wanted once one of them has a row.
+    private static func group(of namespace: Int) -> Int {
+        switch namespace {
+        case 4, 6, 12, 100..<200, 3_000..<5_000: namespace.isMultiple(of: 2) ? 0 : namespace
+        default: namespace
+        }
     }
 }
