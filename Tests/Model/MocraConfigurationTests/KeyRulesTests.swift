@@ -33,7 +33,9 @@ import Testing
                 "frontier.one_hop", "download_config.warc_bodies", "download_config.warc_languages",
                 "download_config.enable_session", "csv.escape_formulas", "crawler.allow_empty",
             ])
-        let ofJobs = Self.names { $0.job != .never }
+        // A job can turn the profiles off, but cannot name a file of them.
+        #expect(Self.names { $0.job == .towards("none") }.contains("frontier.profile"))
+        let ofJobs = Self.names { $0.job != .never }.subtracting(["frontier.profile"])
         #expect(
             ofJobs.filter { $0.hasSuffix("_lists") || $0.hasSuffix("file") || $0.hasSuffix("_dir") } == [])
     }
