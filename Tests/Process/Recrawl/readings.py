@@ -62,6 +62,7 @@ def noisy(run: int) -> dict[str, Reply]:
         "/neighbour": page(text + f'<nav><a href="mailto:{token}@example.org">Next: {token}</a></nav>'),
         "/age": page(f"<p>Opened <b>{['21 seconds', 'about an hour'][run - 1]}</b> ago by Ann</p>{text}"),
         "/alter": page(f"<p>Geändert vor {run + 1} Tagen</p>{text}"),
+        "/ticket": Reply(f'<div id=main><div class=nav><a href="mailto:{token}@a.test">Next</a></div>{text}'),
         "/posted": page(f"<p>张三 {run + 1}天前</p>{text}"),
         "/no-main": Reply(f"<body>{text}<div class=footer>{token}</div>"),
     }
@@ -100,6 +101,7 @@ def edited(run: int) -> dict[str, Reply]:
         "/output": page(product("tie", more=f"<pre>Created {run + 1} days ago</pre>")),
         "/deadline": page(product("tea", more=f"<p>截止日期：5月1{run}日前")),
         "/notice": page(product("inn", more=f"<p>キャンセルは{run}日前まで無料です。")),
+        "/wrapped": Reply("<div id=main><div class=nav>" + product("fig", 20 + run, f"<p>{words('fig')}")),
         "/tables": page(product("oak", more=f"<p>El taller hace {run + 1} mesas")),
         "/duration": page(product("pie", more=f"<p>Bake for {run}0 minutes")),
         "/order": Reply(json.dumps([run, 3 - run]), JSON),

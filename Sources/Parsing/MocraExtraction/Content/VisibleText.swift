@@ -11,7 +11,7 @@ package struct VisibleText: Sendable {
         case start(bytes: Int)
         /// The main region, and whatever the selection of main content adds to it.
         case main
-        /// As `main`, without the navigation inside the `main` element.
+        /// As `main`, without the navigation inside it.
         case mainLessNavigation
         case wholePage
     }
@@ -32,7 +32,7 @@ package struct VisibleText: Sendable {
     /// The sources of images, video and audio.
     package let media: [String]
     package let hasPasswordField: Bool
-    /// Whether the `main` element has navigation. Only the extents `main` and `mainLessNavigation` look.
+    /// Whether the main region has navigation. Only the extents `main` and `mainLessNavigation` look.
     package let hasNavigation: Bool
 
     /// Complexity: linear in the page.
@@ -87,7 +87,7 @@ private struct RegionReader {
 
     private static let main = HTMLSelector(literal: "main, [role=main]")
     private static let navigation = HTMLSelector(
-        literal: ":is(nav, [role=navigation]):is(main *, [role=main] *)")
+        literal: ":is(nav, [role=navigation], .nav):is(main *, [role=main] *, #main *)")
     /// A page that hides itself whole is shown by a script.
     private static let hidden = HTMLSelector(
         literal: ":is([hidden], dialog:not([open]), [style*='display:none'], [style*='display: none'])"
