@@ -29,6 +29,26 @@ private let answers = said.enumerated().map {
         + "<div class=comment><p>\($1)</p></div></div>"
 }.joined()
 
+private func reply(_ number: Int, _ body: String, post: String = "row", message: String = "text") -> String {
+    "<div class=\(post)><div class=post-author><a href=/u\(number)>fitter\(number)</a> "
+        + "March \(number + 3), 2026</div><div class=\(message)>\(body)</div></div>"
+}
+
+/// Three ordinary replies, between `opening` and `last`.
+private func thread(opening: String = "", last: String = "") -> SelectedPage {
+    let replies = said.enumerated().map {
+        reply(
+            $0,
+            "<p>\($1)</p><p>My pump number \($0) has run for a week since then, and I have had no more "
+                + "trouble with it, although the tank is filled twice a day.</p>")
+    }
+    return SelectedPage(
+        "<title>Pump stops early</title><div><h1>Pump stops early</h1><p>Workshop</p></div>"
+            + "\(opening)<div>\(replies.joined())\(last)</div>")
+}
+
+private let advice = "<p>The maker has a drawing of the bracket, which shows both holes.</p>"
+
 @Suite struct DiscussionTests {
     @Test("an article's comments are dropped without a warning, however short it is", arguments: [0, 1, 8])
     func commentsOfAnArticle(length: Int) {
@@ -54,6 +74,66 @@ private let answers = said.enumerated().map {
             "<title>Pump</title><div><div><h1>Pump</h1><div>\(paragraphs(length))</div></div></div>"
                 + "<div><div>\(answers)</div></div>")
         #expect(said.allSatisfy(page.has))
+    }
+
+    @Test("a short post stays although it has a class of its own")
+    func highlightedPost() {
+        #expect(thread(last: reply(3, "<p>Same here</p>", post: "accepted")).has("Same here"))
+    }
+
+    @Test("a dated teaser after the posts goes, since it has no message")
+    func teaserAmongPosts() {
+        let teaser = reply(3, "<a href=/t9>Valves for sale</a>", post: "promoted", message: "teaser")
+        #expect(!thread(last: teaser).has("Valves for sale"))
+    }
+
+    @Test("a message in an inline wrapper keeps its last link")
+    func wrappedMessage() {
+        let body = "<span class=rich>\(advice)<p><a href=https://example.com/d>The drawing</a></p></span>"
+        #expect(thread(last: reply(3, body)).has("The drawing"))
+    }
+
+    @Test("the site's links in a wrapped message go, even in an inline element", arguments: ["div", "span"])
+    func toolsInWrappedMessage(tag: String) {
+        let tools = "<\(tag) class=tools><p><a href=/r>Report</a> <a href=/q>Quote</a></p></\(tag)>"
+        #expect(!thread(last: reply(3, "<span class=rich>\(advice)\(tools)</span>")).has("Report"))
+    }
+
+    @Test(
+        "the preview of a pasted URL leaves only its link, and an advertisement leaves nothing",
+        arguments: [("preview", true), ("sponsor", false)])
+    func linkPreview(name: String, isKept: Bool) {
+        let aside =
+            "<aside class=\(name)><h3><a href=https://example.com/d>Pump drawings</a></h3>"
+            + "<p>All our parts</p></aside>"
+        let page = thread(last: reply(3, advice + aside))
+        #expect(page.has("https://example.com/d") == isKept)
+        #expect(!page.has("All our parts"))
+    }
+
+    @Test(
+        "a linked opening post stays with its replies, but a notice or a teaser in its place goes",
+        arguments: [("question", "?", true), ("notice", "?", false), ("question", "...", false)])
+    func openingPost(name: String, ending: String, isKept: Bool) {
+        let opening =
+            "<div class=\(name)><div class=author><a href=/q><p>My pump stops after a minute, although I "
+            + "have cleaned it with warm water. Does anyone know why it does that, and what I can try next"
+            + "\(ending)</p></a></div></div>"
+        #expect(thread(opening: opening).has("My pump stops") == isKept)
+    }
+
+    @Test(
+        "a forum's comments stay if they have the class of a long opening post, but not under an article",
+        arguments: [("div", "rich", true), ("article", "rich", false), ("div", "note", false)])
+    func repliesLikeTheOpening(tag: String, name: String, isKept: Bool) {
+        let replies = said.enumerated().map {
+            "<div class=comment-item><div><a href=/u\($0)>Guest \($0)</a> March \($0 + 3), 2026</div>"
+                + "<div class=\(name)><p>\($1)</p></div></div>"
+        }
+        let page = SelectedPage(
+            "<title>Ferry</title><div class=forum><\(tag)><h1>Ferry</h1><div class=rich>\(paragraphs(16))"
+                + "</div></\(tag)><div class=comment-list>\(replies.joined())</div></div>")
+        #expect(said.count(where: page.has) == (isKept ? said.count : 0))
     }
 
     @Test("an article's body stays although its wrapper is named for its open comments")

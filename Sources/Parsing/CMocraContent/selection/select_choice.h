@@ -41,7 +41,9 @@ typedef struct select_box_state {
     bool is_under_article;
     // Whether it is the post of a forum or a comment.
     bool is_post;
-    // The nearest such box that does not enclose the content, or 0.
+    // The last post among its children, or 0.
+    uint32_t child_post;
+    // The nearest post that does not enclose the content, or 0.
     uint32_t post;
     // The nearest post or box with the posts' class, such as an opening post that stands apart, or 0.
     uint32_t entry;
@@ -192,7 +194,7 @@ void mocra_select_drop_comments(select_choice *choice);
 // Adds the answers to a ticket or a thread, even if the model has chosen none of them.
 void mocra_select_keep_discussion(select_choice *choice);
 
-// Adds the remaining messages of a discussion.
+// Adds the remaining messages of a discussion, and its opening post.
 void mocra_select_keep_messages(select_choice *choice);
 
 // Sets `is_insert` and `is_mixed` in the states. `bulk` is the box that has the bulk of the chosen text.

@@ -5,6 +5,8 @@
 // A larger box around the headline may also hold the comments, with their names.
 enum { HEADER_SIZE_MAX = 300 };
 
+enum { WRAPPERS_MAX = 3 };
+
 static const uint64_t MESSAGE_NAMES = MOCRA_HINT(COMMENT) | MOCRA_HINT(REPLY);
 
 // The classes of `body` say too little: a blog may have one such as "showing-comments".
@@ -94,12 +96,34 @@ static bool is_said(const select_choice *choice, uint32_t index) {
            (element == MOCRA_HTML_LI && block->link_size == 0 && block->text.words > 3);
 }
 
+// The signature of the nearest box with a class around a block, or 0.
+static uint32_t class_around(const select_outline *outline, uint32_t block) {
+    const select_box *box = &outline->boxes[outline->blocks[block].container];
+    for (unsigned depth = 0; depth < WRAPPERS_MAX && box->signature == box->element; depth++)
+        box = &outline->boxes[box->parent];
+    return box->signature != box->element ? box->signature : 0;
+}
+
+// Whether a box that is named for a thread has an opening text with the same class as a reply. A blog may
+// also use one class for both, so the opening must not be marked up as an article.
+static bool opens_like_reply(const select_choice *choice, uint32_t reply) {
+    const select_outline *outline = choice->outline;
+    uint32_t opening = choice->layout->headline + 1;
+    while (opening < reply && !(choice->chosen[opening] && select_is_prose(&outline->blocks[opening])))
+        opening++;
+    if (opening >= reply || outline->kinds[PAGE_ARTICLE] || outline->kinds[PAGE_PRODUCT]) return false;
+    const uint8_t *strengths = select_strengths(choice->layout, outline->blocks[opening].box);
+    uint32_t markup = class_around(outline, opening);
+    return strengths[HINT_THREAD] != 0 && strengths[HINT_ARTICLE] + strengths[HINT_ARTICLE_BODY] == 0 &&
+           markup != 0 && markup == class_around(outline, reply);
+}
+
 void mocra_select_keep_discussion(select_choice *choice) {
     const select_outline *outline = choice->outline;
     uint32_t first = choice->layout->headline;
     while (first < outline->block_count && !is_said(choice, first)) first++;
     if (first >= outline->block_count) return;
-    if (!is_thread(outline)) {
+    if (!is_thread(outline) && !opens_like_reply(choice, first)) {
         // A page that sets its comments apart under that name does not count them as its text.
         uint32_t entry = choice->states[outline->blocks[first].box].entry;
         if (select_strengths(choice->layout, outline->boxes[entry].parent)[HINT_COMMENT] != 0 ||
