@@ -33,6 +33,7 @@ from Content.sites import (
 )
 from Encryption import marked
 from harness import site_module
+from Jobs.support import Fleet, summary
 from Sinks.s3_servers import environment, moto
 from warcio.archiveiterator import ArchiveIterator
 
@@ -203,6 +204,18 @@ def test_an_archive_in_s3_has_a_large_body_whole(lab: Lab) -> None:
     bucket, variables = store.bucket(), os.environ | environment(store.endpoint)
     run(lab, "crawl", site.url, *FAST, "--state", "state", "-o", f"s3://{bucket}/a.warc.gz", env=variables)
     site.check(io.BytesIO(b"".join(store.parts(bucket)[1].values())))
+
+
+@pytest.mark.slow
+@pytest.mark.sinks
+def test_a_sharded_job_archives_a_large_body_whole(lab: Lab) -> None:
+    site, store = Large(lab, size_mib(lab)), moto()
+    bucket = store.bucket()
+    fleet = Fleet(lab, {"jobs": {"prefixes": [f"s3://{bucket}/"]}}, size=2, shards=4, store=store)
+    run_id = fleet.submit(site.url, "-o", f"s3://{bucket}/a.warc.gz", "--detach").stdout.strip()
+    assert summary(fleet.submit("--attach", run_id, "--json"))["pages"] == 2
+    keys = [key for key in store.keys(bucket) if key.endswith(".warc.gz")]
+    site.check(io.BytesIO(b"".join(store.get(bucket, key) for key in keys)))
 
 
 @pytest.mark.parametrize("flags", [[], ["-o", "files.tar"]], ids=["plain", "tar"])
