@@ -22,6 +22,7 @@ OF_THE_COMMAND |= {"resume", "ignore-move", "name", "strict"}
 # On this site, these give the rows and requests of a plain crawl.
 WITHOUT_VISIBLE_EFFECT = {"delay", "concurrency", "max-time", "allow-private", "max-bandwidth", "render"}
 WITHOUT_VISIBLE_EFFECT |= {"rotate-time", "rotate", "patience", "allow-empty", "documents", "profile"}
+WITHOUT_VISIBLE_EFFECT |= {"follow-actions", "public-header"}
 
 
 class Site:

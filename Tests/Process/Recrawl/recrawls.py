@@ -212,6 +212,9 @@ def disturb(crawl: Crawl, shop: Shop, rng: random.Random, number: int) -> list[I
             shop.outage_prefix = "/"
         items = crawl.run(code=None)
         shop.outage = ""
+        # A pass without any success leaves the previous one's file.
+        if "output_kept" in crawl.warnings:
+            return []
         return [item for item in items if not item["url"].endswith("/login")]
     crawl.kill_after(shop, rng.randint(2, 6))
     return crawl.run(flag="--resume" if number % 3 else "--state", code=None)
