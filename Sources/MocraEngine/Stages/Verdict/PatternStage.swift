@@ -76,7 +76,8 @@ final class PatternStage: Feature, VerdictStage {
                 }
                 found.append(
                     RuleCount(
-                        kind: fileKind, rule: path, matched: isMatched ? 1 : 0, example: list.suspect ?? ""))
+                        kind: fileKind, rule: Self.name(ofFile: path), matched: isMatched ? 1 : 0,
+                        example: list.suspect ?? ""))
             }
         }
         if context.limits.frontier.maxDepth ?? .max <= 1 { found.append(RuleCount(.readLink)) }
@@ -86,6 +87,9 @@ final class PatternStage: Feature, VerdictStage {
     private var includeSources: [Source] {
         filter.includeTexts.prefix(RuleCounts.briefRulesMax).map {
             Source(name: $0, patterns: URLPatterns([TextPattern(literal: $0)]))
-        } + filter.includeFiles.map { Source(name: $0.path, patterns: $0.list.patterns) }
+        } + filter.includeFiles.map { Source(name: Self.name(ofFile: $0.path), patterns: $0.list.patterns) }
     }
+
+    /// Without its directory, since each node of a sharded run keeps a job's files in its own.
+    private static func name(ofFile path: String) -> String { String(path.split(separator: "/").last ?? "") }
 }
