@@ -66,7 +66,8 @@ package struct ParquetEncoder: ~Copyable {
         let file = ParquetFile(descriptor: descriptor)
         let footer = Footer(schema: try Schema(json: schema))
         try file.cut(to: 0)
-        try file.write(Footer.magic.span, at: 0)
+        let magic = Footer.magic
+        try file.write(magic.span, at: 0)
         return ParquetEncoder(footer, file, options)
     }
 
@@ -152,7 +153,8 @@ package struct ParquetEncoder: ~Copyable {
         footer.write(to: &output)
         guard let length = Int32(exactly: output.count) else { throw .system(errno: EFBIG) }
         output.append(number: length)
-        output.append(Footer.magic.span)
+        let magic = Footer.magic
+        output.append(magic.span)
         try file.write(output.span, at: footer.end)
         try file.cut(to: footer.end + output.count)
     }
