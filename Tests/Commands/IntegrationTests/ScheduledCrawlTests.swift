@@ -52,11 +52,12 @@ struct ScheduledCrawlTests {
         let arguments =
             ["crawl", origin.url(), "--every", "@every 1s", "-o", output, "--state", folder.file("state")]
             + Self.common
-        let lines = { @Sendable in
-            FileManager.default.fileExists(atPath: output) ? try Mocra.items(try readText(output)) : []
+        // The last line may be incomplete while the crawl writes it.
+        let lineCount = { @Sendable in
+            FileManager.default.contents(atPath: output)?.count { $0 == UInt8(ascii: "\n") } ?? 0
         }
         let first = try Mocra.start(arguments)
-        #expect(try await eventually(withinMs: 60_000) { try lines().count >= 61 })
+        #expect(try await eventually(withinMs: 60_000) { lineCount() >= 61 })
         // A later run cannot end without its last page.
         holdsLastPage.set(true)
         #expect(try await eventually { isHeld.value })
@@ -72,7 +73,7 @@ struct ScheduledCrawlTests {
         second.kill(SIGTERM)
         _ = try await second.ended(withinMs: 40_000)
         // Every run that ended has every page once.
-        let urls = Dictionary(try lines().map { ($0.url, 1) }, uniquingKeysWith: +)
+        let urls = Dictionary(try Mocra.items(try readText(output)).map { ($0.url, 1) }, uniquingKeysWith: +)
         let times = urls[origin.url()] ?? 0
         #expect(times >= 2)
         for url in linkedURLs(origin, 60) {
