@@ -66,10 +66,20 @@ extension StreamedSeeds {
         for file in files {
             try file.forEachLine { line throws(StoreError) in
                 guard !index.insertOrigin(of: line) else { return }
+                guard canonicalization.mayChange(href: line) else { return index.insertPage(href: line) }
                 index.insertPage(try file.url(line).canonicalized(canonicalization))
             }
         }
         index.finish()
         self.init(files: files, index: index)
+    }
+}
+
+extension URLCanonicalization {
+    /// False if the rules leave a serialized URL as it is, so that it need not be parsed. The default ones
+    /// change only a fragment, an escape or an empty query.
+    fileprivate func mayChange(href: Span<UInt8>) -> Bool {
+        !isSubset(of: .default) || href.isEmpty || href[href.count - 1] == UInt8(ascii: "?")
+            || href.position(of: UInt8(ascii: "#"), or: UInt8(ascii: "%")) < href.count
     }
 }

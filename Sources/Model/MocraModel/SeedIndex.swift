@@ -37,9 +37,12 @@ package struct SeedIndex: Sendable, Equatable {
         if url.requestTarget == "/", url.fragment == nil {
             _ = insertOrigin(of: url.href.utf8.span)
         } else {
-            pages.append(hash(url.href.utf8.span))
+            insertPage(href: url.href.utf8.span)
         }
     }
+
+    /// As above, for a URL that is no root.
+    package mutating func insertPage(href: Span<UInt8>) { pages.append(hash(href)) }
 
     /// Call it after the last insertion.
     package mutating func finish() { pages.sort() }

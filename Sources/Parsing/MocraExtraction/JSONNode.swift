@@ -26,8 +26,10 @@ public struct JSONNode: Sendable, JSONRepresentable {
 
     /// A string's value, or any other value as compact JSON.
     public var text: String {
-        if kind == .string { return document.tree.withMeaning(number) { String(copying: $0) } }
-        return String(decoding: json, as: UTF8.self)
+        switch kind {
+        case .array, .object: String(decoding: json, as: UTF8.self)
+        case .null, .bool, .number, .string: document.tree.withMeaning(number) { String(copying: $0) }
+        }
     }
 
     /// A number written without a fraction or exponent. Nil for any other value, and for one beyond 64 bits,
@@ -45,7 +47,7 @@ public struct JSONNode: Sendable, JSONRepresentable {
     /// The value of an object's member; nil where there is none.
     public subscript(name: String) -> JSONNode? {
         guard kind == .object else { return nil }
-        return document.tree.member(Array(name.utf8).span, of: number).map(node)
+        return document.tree.member(name.utf8.span, of: number).map(node)
     }
 
     /// An array's elements, or the values of an object's members.
@@ -59,11 +61,26 @@ public struct JSONNode: Sendable, JSONRepresentable {
     }
 
     /// The names of an object's members, in their order.
-    public var names: [String] {
+    public var names: [String] { members.map(\.name) }
+
+    /// An object's members, in their order.
+    package var members: [(name: String, value: JSONNode)] {
         guard kind == .object else { return [] }
-        return elements.map { value in
-            document.tree.withMeaning(value.number - 1) { String(copying: $0) }
+        var members: [(name: String, value: JSONNode)] = []
+        members.reserveCapacity(count)
+        let tree: JSONTree = document.tree
+        tree.forEachChild(of: number) { value in
+            members.append((tree.withMeaning(value - 1) { String(copying: $0) }, node(value)))
         }
+        return members
+    }
+
+    /// Whether one of its `elements` is an array.
+    package var hasArray: Bool {
+        var isFound: Bool = false
+        let tree: JSONTree = document.tree
+        tree.forEachChild(of: number) { if tree.kind(of: $0) == MOCRA_JSON_ARRAY { isFound = true } }
+        return isFound
     }
 
     /// What a JSONPath query finds in this value, which is its `$`.
@@ -77,6 +94,14 @@ public struct JSONNode: Sendable, JSONRepresentable {
 
     /// As above, with a compiled query.
     public func json(_ path: JSONPath) -> JSONSelection { document.json(path, from: number) }
+
+    /// The first value that a query finds.
+    package func first(_ path: JSONPath) -> JSONNode? {
+        // The document caches costly queries from its root.
+        guard path.isSingular, number != 0 else { return json(path).nodes.first }
+        var search = JSONPathSearch(document.tree, root: number)
+        return search.follow(path.query, from: number).map(node)
+    }
 
     /// Decodes the value as `type`. Dates are ISO 8601, and data is base64.
     ///
@@ -138,8 +163,9 @@ public struct JSONNode: Sendable, JSONRepresentable {
 
     /// The value as JSON without white space, so that it fits in a line. Unpaired surrogates become U+FFFD.
     package var json: [UInt8] {
-        let isString = kind == .string
+        let (isString, isNumber) = (kind == .string, kind == .number)
         return document.tree.withWritten(number) { written in
+            if isNumber { return unsafe written.withUnsafeBufferPointer { unsafe Array($0) } }
             var json: [UInt8] = []
             json.reserveCapacity(written.count + 2)
             if isString { json.append(UInt8(ascii: "\"")) }
@@ -200,7 +226,7 @@ public struct JSONNode: Sendable, JSONRepresentable {
 
 extension String {
     /// The text of bytes that are UTF-8.
-    init(copying bytes: Span<UInt8>) {
+    package init(copying bytes: Span<UInt8>) {
         self = unsafe bytes.withUnsafeBufferPointer { unsafe String(decoding: $0, as: UTF8.self) }
     }
 }

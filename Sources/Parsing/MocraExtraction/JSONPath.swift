@@ -6,6 +6,8 @@ public struct JSONPath: Sendable, CustomStringConvertible {
     /// As it was written.
     public let description: String
     let query: JSONPathQuery
+    /// `query.isSingular`.
+    let isSingular: Bool
 
     /// Errors: `ExtractionError.selector`, with the position.
     public init(_ text: String) throws(ExtractionError) {
@@ -17,6 +19,7 @@ public struct JSONPath: Sendable, CustomStringConvertible {
             let offset = String(decoding: text.utf8.prefix(error.offset), as: UTF8.self).count
             throw .selector(text, offset: offset, reason: error.reason)
         }
+        isSingular = query.isSingular
     }
 
     private static let cache = ExpressionCache<JSONPath>()

@@ -194,8 +194,12 @@ struct JSONPathSearch {
 
     /// Evaluates a singular query, which selects at most one node.
     private mutating func single(_ query: JSONPathQuery, _ current: UInt32) -> UInt32? {
-        guard query.isRelative else { return inner(query, current).first }
-        var node = current
+        query.isRelative ? follow(query, from: current) : inner(query, current).first
+    }
+
+    /// Follows the names and indices of a singular query.
+    mutating func follow(_ query: JSONPathQuery, from start: UInt32) -> UInt32? {
+        var node = start
         for segment in query.segments {
             let next: UInt32? =
                 switch segment.selectors[0] {

@@ -40,6 +40,13 @@ struct SeedFileTests {
         for url in ["http://a.test:81/", "https://a.test/p"] { #expect(!index.contains(try WebURL(url))) }
     }
 
+    @Test(arguments: [URLCanonicalization.default, [], [.fragment, .trailingSlash, .queryOrder]])
+    func `the index has each seed in its canonical form`(rules: URLCanonicalization) throws {
+        let urls: [String] = ["p", "q?", "r?#x", "s%2f", "t/", "u?b&a", "v?a?"].map { "http://a.test/" + $0 }
+        let index = try #require(try StreamedSeeds([try seedFile(urls)], canonicalization: rules).index)
+        for url in urls { #expect(index.contains(try WebURL(url).canonicalized(rules))) }
+    }
+
     @Test func `any damage to a stored seed list is an error`() throws {
         let directory = try TemporaryDirectory()
         let file = try seedFile(["http://a.test:81/", "https://b.test/x"], in: directory.path)

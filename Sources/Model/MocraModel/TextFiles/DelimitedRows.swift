@@ -20,6 +20,37 @@ struct DelimitedRows: Sequence, IteratorProtocol {
         let isPadded: Bool
     }
 
+    /// The unread part of a line.
+    private struct Rest {
+        let text: String
+        /// Units: bytes.
+        var offset: Int = 0
+
+        var first: UInt8? {
+            let bytes = text.utf8.span
+            return offset < bytes.count ? bytes[offset] : nil
+        }
+
+        /// Consumes the next byte if it is this one.
+        mutating func pop(_ byte: UInt8?) -> Bool {
+            guard let first, first == byte else { return false }
+            offset += 1
+            return true
+        }
+
+        mutating func dropSpaces() {
+            while pop(0x20) {}
+        }
+
+        /// Consumes the text before an ASCII byte, or else all of it.
+        mutating func popText(before stop: UInt8?) -> String {
+            let bytes = text.utf8.span
+            let start: Int = offset
+            offset = if let stop { bytes.position(of: stop, from: start) } else { bytes.count }
+            return offset - start == bytes.count ? text : String(copying: bytes.extracting(start..<offset))
+        }
+    }
+
     /// The rest of a wider row is dropped. Such a row is too long for an input anyway.
     private static let cellsMax: Int = 8_192
     private static let quote = UInt8(ascii: "\"")
@@ -60,11 +91,14 @@ struct DelimitedRows: Sequence, IteratorProtocol {
 
     private mutating func row(from line: TextFile.Line) -> Row? {
         var row = Row(line: line, isUnicode: line.isUnicode)
-        var rest = (delimiter == nil && !line.isBlankOrComment ? line.withoutComment : line.text[...]).utf8
+        row.cells.reserveCapacity(shape?.width ?? 1)
+        var rest = Rest(
+            text: delimiter == nil && !line.isBlankOrComment ? String(line.withoutComment) : line.text)
         repeat {
-            let cell = quotedCell(&rest, in: &row) ?? plainCell(&rest)
-            row.cells.append(String(cell[...].trimmed))
-        } while rest.popFirst() != nil && row.cells.count < Self.cellsMax
+            var cell = quotedCell(&rest, in: &row) ?? rest.popText(before: delimiter)
+            cell.trim()
+            row.cells.append(cell)
+        } while rest.pop(delimiter) && row.cells.count < Self.cellsMax
         return row.cells.contains { !$0.isEmpty } ? row : nil
     }
 
@@ -105,40 +139,34 @@ struct DelimitedRows: Sequence, IteratorProtocol {
         return first.first != " " && !SeedList.looksLikeURL(first)
     }
 
-    private func plainCell(_ rest: inout Substring.UTF8View) -> String {
-        let cell = rest.prefix { $0 != delimiter }
-        rest = rest[cell.endIndex...]
-        return String(decoding: cell, as: UTF8.self)
-    }
-
     /// Consumes nothing unless the quote is properly closed, so that a stray quote cannot swallow later rows.
-    private mutating func quotedCell(_ rest: inout Substring.UTF8View, in row: inout Row) -> String? {
-        var (input, following) = (rest.drop { $0 == 0x20 }, lines)
-        guard input.popFirst() == Self.quote else { return nil }
-        var cell: [UInt8] = []
+    private mutating func quotedCell(_ rest: inout Rest, in row: inout Row) -> String? {
+        var input = rest
+        input.dropSpaces()
+        guard input.pop(Self.quote) else { return nil }
+        var following = lines
+        var cell: String = input.popText(before: Self.quote)
         var isUnicode = row.isUnicode
         while true {
-            guard let byte = input.popFirst() else {
+            if input.pop(Self.quote) {
+                guard input.pop(Self.quote) else { break }
+                cell += "\""
+            } else {
                 guard let line = following.popFirst() else {
                     endedInQuotes = true
                     return nil
                 }
                 if isOwnRow(line, after: row.line) { return nil }
                 isUnicode = isUnicode && line.isUnicode
-                cell.append(0x0A)
-                input = line.text[...].utf8
-                continue
+                cell += "\n"
+                input = Rest(text: line.text)
             }
-            if byte == Self.quote {
-                guard input.first == Self.quote else { break }
-                input.removeFirst()
-            }
-            cell.append(byte)
+            cell += input.popText(before: Self.quote)
         }
-        input = input.drop { $0 == 0x20 }
-        guard input.isEmpty || input.first == delimiter else { return nil }
+        input.dropSpaces()
+        guard input.first == nil || input.first == delimiter else { return nil }
         (rest, lines) = (input, following)
         row.isUnicode = isUnicode
-        return String(decoding: cell, as: UTF8.self)
+        return cell
     }
 }

@@ -7,6 +7,8 @@ struct JSONSeedLayout {
     private(set) var path: Path?
     /// The names of the sampled entries' members, in the order of their first appearance.
     private(set) var names: [String] = []
+    /// The index of each of `names`.
+    private var places: [String: Int] = [:]
     /// Describes a guess that the user should check.
     private(set) var warning: String?
     let hasURLs: Bool
@@ -22,10 +24,11 @@ struct JSONSeedLayout {
     init(_ sample: [JSONNode]) {
         var paths: [Path] = []
         var counts: [Path: Int] = [:]
-        var known: Set<String> = []
         for entry in sample {
             for (name, _) in Self.members(of: entry) where names.count < Self.namesMax {
-                if known.insert(name).inserted { names.append(name) }
+                guard places[name] == nil else { continue }
+                places[name] = names.count
+                names.append(name)
             }
             for path in Self.urlPaths(in: entry) {
                 if counts[path] == nil { paths.append(path) }
@@ -72,15 +75,20 @@ struct JSONSeedLayout {
 
     private static func name(of path: Path) -> String { path.joined(separator: ".") }
 
+    /// The index of a name in `names`. Most entries have their members in that order.
+    func place(of name: String, expectedAt index: Int) -> Int? {
+        index < names.count && names[index] == name ? index : places[name]
+    }
+
     func rank(in entry: JSONNode) -> JSONNode? { Self.value(at: rankPath, in: entry) }
 
     /// An entry's URL, and the top-level member that has it. Nil if it has none.
     func url(in entry: JSONNode) -> (text: String, member: String?)? {
         if entry.kind == .string { return (entry.text, nil) }
         // Entries may differ, or the sample may have had none with a URL.
-        let own = path.flatMap { Self.value(at: $0, in: entry) == nil ? nil : $0 }
-        guard let path = own ?? otherPath(in: entry), let value = Self.value(at: path, in: entry),
-            !value.isNull
+        let own: JSONNode? = path.flatMap { Self.value(at: $0, in: entry) }
+        guard let path = own == nil ? otherPath(in: entry) : path,
+            let value = own ?? Self.value(at: path, in: entry), !value.isNull
         else { return nil }
         return (value.text, path.count == 1 ? path[0] : nil)
     }
@@ -94,7 +102,7 @@ struct JSONSeedLayout {
 
     /// The list inside an object such as `{"urls": […]}`. Nil for an object that has a URL of its own.
     static func list(in object: JSONNode) -> [JSONNode]? {
-        guard object.kind == .object else { return nil }
+        guard object.kind == .object, object.hasArray else { return nil }
         var lists = urlArrays(in: object)
         guard !lists.isEmpty else { return nil }
         let paths: [Path] = urlPaths(in: object)
@@ -126,9 +134,7 @@ struct JSONSeedLayout {
     private static func isURLName(_ name: String) -> Bool { SeedLayout.preference(forName: name) == .exact }
 
     static func members(of entry: JSONNode) -> [(name: String, value: JSONNode)] {
-        let values = entry.elements
-        let names = entry.kind == .object ? entry.names : values.indices.map { "\($0 + 1)" }
-        return zip(names, values).map { ($0, $1) }
+        entry.kind == .object ? entry.members : entry.elements.enumerated().map { ("\($0 + 1)", $1) }
     }
 
     private static func value(at path: Path, in entry: JSONNode) -> JSONNode? {

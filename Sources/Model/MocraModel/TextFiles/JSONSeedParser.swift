@@ -16,6 +16,8 @@ struct JSONSeedParser: SeedRows {
     private static let cellBytesMax: Int = 2 << 10
 
     private(set) var columnProblem: String?
+    /// Shared by all entries, which are never queried.
+    private let faults: ExtractionFaults = ExtractionFaults()
     private var entries: JSONEntries
     private var layout: JSONSeedLayout = JSONSeedLayout([])
     /// The rest of a list that an object contains.
@@ -89,10 +91,11 @@ struct JSONSeedParser: SeedRows {
     }
 
     private func url(in entry: JSONNode) throws(SeedList.InvalidURL) -> (text: String, member: String?) {
-        guard let (text, member) = layout.url(in: entry) else {
+        guard case (var text, let member)? = layout.url(in: entry) else {
             throw SeedList.InvalidURL(message: "the JSON value has no URL")
         }
-        return (String(text[...].trimmed), member)
+        text.trim()
+        return (text, member)
     }
 
     /// The other members as a table would have them: as text, and empty if they are null or missing.
@@ -100,19 +103,29 @@ struct JSONSeedParser: SeedRows {
     {
         let members = JSONSeedLayout.members(of: entry)
         guard !members.isEmpty else { return nil }
-        var cells: [String: String] = [:]
-        for (name, value) in members where !value.isNull && name != url {
+        var cells: [(name: String, cell: String?)] = layout.names.map { ($0, nil) }
+        var added: [String: Int] = [:]
+        for (index, (name, value)) in members.enumerated() where name != url {
+            let place: Int = layout.place(of: name, expectedAt: index) ?? added[name] ?? cells.count
+            if place == cells.count {
+                added[name] = place
+                cells.append((name, nil))
+            }
+            guard !value.isNull else { continue }
             let text = value.text
             if text.utf8.count <= Self.cellBytesMax {
-                cells[name] = text
+                cells[place].cell = text
             } else {
                 longMember = longMember ?? name
             }
         }
-        let usual = layout.path.flatMap { $0.count == 1 && cells[$0[0]] == nil ? $0[0] : nil }
-        var known = Set([url, usual].compactMap(\.self))
-        let names = (layout.names + members.map(\.name)).filter { known.insert($0).inserted }
-        return names.isEmpty ? nil : names.map { ($0, cells[$0] ?? "") }
+        let usual: String? = layout.path.flatMap { $0.count == 1 ? $0[0] : nil }
+        var columns: [(name: String, cell: String)] = []
+        columns.reserveCapacity(cells.count)
+        for (name, cell) in cells where name != url && (cell != nil || name != usual) {
+            columns.append((name, cell ?? ""))
+        }
+        return columns.isEmpty ? nil : columns
     }
 
     private mutating func nextRow() -> Row? {
@@ -132,10 +145,11 @@ struct JSONSeedParser: SeedRows {
 
     private mutating func parse(_ entry: JSONEntries.Entry) throws(SeedList.InvalidURL) -> JSONNode {
         if let problem = entry.problem { throw SeedList.InvalidURL(message: problem) }
-        guard let text = String(validating: entry.bytes, as: UTF8.self) else {
+        let text = entry.bytes.span
+        guard (try? UTF8Span(validating: text)) != nil else {
             throw SeedList.InvalidURL(message: TextFile.encodingProblem)
         }
-        guard let document = try? JSONDocument(text) else {
+        guard let document = try? JSONDocument(text, faults: faults) else {
             throw SeedList.InvalidURL(message: "the text is not valid JSON")
         }
         return document.root

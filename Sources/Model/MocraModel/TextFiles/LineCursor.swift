@@ -24,22 +24,33 @@ struct LineCursor {
         number += 1
     }
 
-    mutating func popBytes() -> ArraySlice<UInt8>? {
-        guard offset < bytes.count else { return nil }
-        var end = offset
-        while end < bytes.count, bytes[end] != 0x0A, bytes[end] != 0x0D { end += 1 }
-        defer { advance(past: end) }
-        var line = bytes[offset..<end]
-        // Concatenated files can have a byte order mark on any line.
-        while line.starts(with: [0xEF, 0xBB, 0xBF]) { line.removeFirst(3) }
-        return line
-    }
+    mutating func popBytes() -> ArraySlice<UInt8>? { popRange().map { bytes[$0] } }
 
     mutating func popFirst() -> TextFile.Line? {
         let number = number
-        guard let line = popBytes() else { return nil }
-        let text = String(validating: line, as: UTF8.self)
-        return TextFile.Line(
-            number: number, text: text ?? String(decoding: line, as: UTF8.self), isUnicode: text != nil)
+        guard let range = popRange() else { return nil }
+        let line = bytes.span.extracting(range)
+        guard let valid = try? UTF8Span(validating: line) else {
+            return TextFile.Line(number: number, text: String(copying: line), isUnicode: false)
+        }
+        return TextFile.Line(number: number, text: String(copying: valid))
+    }
+
+    private mutating func popRange() -> Range<Int>? {
+        guard offset < bytes.count else { return nil }
+        let range: Range<Int> = nextRange
+        advance(past: range.upperBound)
+        return range
+    }
+
+    private var nextRange: Range<Int> {
+        let text = bytes.span
+        let end: Int = text.position(of: 0x0A, or: 0x0D, from: offset)
+        var start: Int = offset
+        // Concatenated files can have a byte order mark on any line.
+        while end - start >= 3, text[start] == 0xEF, text[start + 1] == 0xBB, text[start + 2] == 0xBF {
+            start += 3
+        }
+        return start..<end
     }
 }

@@ -38,12 +38,14 @@ package struct ListInput: Sendable, Equatable {
             $0 + $1.name.utf8.count + $1.cell.utf8.count
         }
         var text = rawBytes > Self.bytesMax ? String(decoding: text.utf8.prefix(2_048), as: UTF8.self) : text
-        var columns = rawBytes > Self.bytesMax ? "" : columns.map(Self.json) ?? ""
+        var columns = rawBytes > Self.bytesMax ? "" : columns.map { Self.json($0, rawBytes: rawBytes) } ?? ""
+        var quoted: String = Self.json(text)
         var parsed = Result { () throws(SeedList.InvalidURL) in try SeedList.url(inCell: text) }
-        let length = max(Self.json(text).utf8.count, (try? parsed.get())?.href.utf8.count ?? 0)
+        let length = max(quoted.utf8.count, (try? parsed.get())?.href.utf8.count ?? 0)
         if max(rawBytes, length + columns.utf8.count) > Self.bytesMax {
             parsed = .failure(.init(message: "the row is longer than \(HumanText.bytes(Self.bytesMax))"))
             (text, columns) = (String(decoding: text.utf8.prefix(2_048), as: UTF8.self), "")
+            quoted = Self.json(text)
         }
         if let problem { parsed = .failure(.init(message: problem)) }
         switch parsed {
@@ -53,17 +55,24 @@ package struct ListInput: Sendable, Equatable {
         case .failure(let error):
             (url, isBareDomain) = (Self.invalidURL.url, false)
             self.problem = HumanText.printable(error.message)
-            if text.contains("@") { text = Redaction.text(text) }
+            if text.contains("@") { quoted = Self.json(Redaction.text(text)) }
         }
         self.line = line
-        textJSON = Self.json(text)
+        textJSON = quoted
         columnsJSON = columns
     }
 
     /// Decodes the stored form that the `encoded` property produces. Returns nil for any other string.
     package init?(encoded: String) {
-        let parts = encoded.utf8.split(separator: 0x09, omittingEmptySubsequences: false)
-            .map { String(Substring($0)) }
+        let bytes = encoded.utf8.span
+        var parts: [String] = []
+        parts.reserveCapacity(7)
+        var start: Int = 0
+        while start <= bytes.count {
+            let end: Int = bytes.position(of: 0x09, from: start)
+            parts.append(String(copying: bytes.extracting(start..<end)))
+            start = end + 1
+        }
         guard parts.count == 7, let url = try? WebURL(parts[0]), let line = Int(parts[1]),
             let attempt = Int(parts[2])
         else { return nil }
@@ -83,8 +92,25 @@ package struct ListInput: Sendable, Equatable {
     }
 
     package var encoded: String {
-        [url.href, "\(line)", "\(attempt)", isBareDomain ? "1" : "0", problem, textJSON, columnsJSON]
-            .joined(separator: "\t")
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(url.href.utf8.count + textJSON.utf8.count + columnsJSON.utf8.count + 32)
+        encode(to: &bytes)
+        return String(copying: bytes.span)
+    }
+
+    /// Appends `encoded`.
+    func encode(to bytes: inout [UInt8]) {
+        func append(_ part: String) {
+            bytes.append(0x09)
+            bytes.append(text: part)
+        }
+        bytes.append(text: url.href)
+        append(String(line))
+        append(String(attempt))
+        append(isBareDomain ? "1" : "0")
+        append(problem)
+        append(textJSON)
+        append(columnsJSON)
     }
 
     package var isValid: Bool { problem.isEmpty }
@@ -102,13 +128,13 @@ package struct ListInput: Sendable, Equatable {
     }
 
     private static func json(_ text: String) -> String {
-        var writer = JSONWriter()
+        var writer = JSONWriter(capacity: text.utf8.count + 2)
         writer.string(text)
         return String(decoding: writer.bytes, as: UTF8.self)
     }
 
-    private static func json(_ columns: [(name: String, cell: String)]) -> String {
-        var writer = JSONWriter()
+    private static func json(_ columns: [(name: String, cell: String)], rawBytes: Int) -> String {
+        var writer = JSONWriter(capacity: rawBytes + 6 * columns.count)
         writer.beginObject()
         for (name, cell) in columns { writer.field(name, cell) }
         writer.endObject()

@@ -15,7 +15,10 @@ package struct Seed: Sendable, Hashable {
 
     /// - Parameter text: What `url` was parsed from, before it got its scheme.
     package init(_ url: WebURL, writtenAs text: String) {
-        let hasColon = text.utf8.prefix { !"/?#".utf8.contains($0) }.contains(UInt8(ascii: ":"))
+        let bytes = text.utf8.span
+        let slash: Int = bytes.position(of: UInt8(ascii: "/"))
+        let end: Int = bytes.extracting(first: slash).position(of: UInt8(ascii: "?"), or: UInt8(ascii: "#"))
+        let hasColon: Bool = bytes.extracting(first: end).position(of: UInt8(ascii: ":")) < end
         self.init(url, isBareDomain: url.isSecure && !hasColon)
     }
 

@@ -74,9 +74,7 @@ package final class SeedFile: Sendable {
             let block = try block(at: offset)
             let (lines, length) = try Self.split(block.span, countMax: record.count - count) {
                 line throws(StoreError) in
-                var end = 0
-                while end < line.count, line[end] != 0x09 { end += 1 }
-                try body(line.extracting(first: end))
+                try body(line.extracting(first: line.position(of: 0x09)))
             }
             hasher.update(block.span.extracting(first: length))
             (offset, count) = (offset + length, count + lines)
@@ -97,8 +95,7 @@ package final class SeedFile: Sendable {
     /// As `read`, for a file of inputs.
     package func readInputs(at offset: Int, countMax: Int) throws(StoreError) -> ([ListInput], end: Int) {
         try read(at: offset, countMax: countMax) { line throws(StoreError) in
-            let text = unsafe line.withUnsafeBufferPointer { unsafe String(decoding: $0, as: UTF8.self) }
-            guard let input = ListInput(encoded: text) else { throw damaged }
+            guard let input = ListInput(encoded: String(copying: line)) else { throw damaged }
             return input
         }
     }
@@ -125,13 +122,9 @@ package final class SeedFile: Sendable {
     ) throws(StoreError) -> (count: Int, length: Int) {
         var count = 0
         var start = 0
-        var end = 0
-        while end < block.count, count < countMax {
-            if block[end] == 0x0A {
-                try body(block.extracting(start..<end))
-                (count, start) = (count + 1, end + 1)
-            }
-            end += 1
+        while count < countMax, case let end = block.position(of: 0x0A, from: start), end < block.count {
+            try body(block.extracting(start..<end))
+            (count, start) = (count + 1, end + 1)
         }
         return (count, start)
     }

@@ -44,16 +44,20 @@ package final class SeedFileWriter {
     }
 
     private func write(_ seed: Seed) throws(StoreError) {
-        try append(line: seed.isBareDomain ? seed.url.href + "\t" : seed.url.href)
+        try appendLine { line in
+            line.append(text: seed.url.href)
+            if seed.isBareDomain { line.append(0x09) }
+        }
     }
 
-    package func append(_ input: ListInput) throws(StoreError) { try append(line: input.encoded) }
+    package func append(_ input: ListInput) throws(StoreError) { try appendLine { input.encode(to: &$0) } }
 
-    private func append(line: String) throws(StoreError) {
-        buffer.append(contentsOf: line.utf8)
+    private func appendLine(_ write: (inout [UInt8]) -> Void) throws(StoreError) {
+        let start: Int = buffer.count
+        write(&buffer)
         buffer.append(0x0A)
         count += 1
-        byteCount += line.utf8.count + 1
+        byteCount += buffer.count - start
         if file != nil, buffer.count >= Self.bufferBytes { try flush() }
     }
 

@@ -196,6 +196,18 @@ struct SeedLayout {
         index < header.count && !header[index].isEmpty ? header[index] : "\(index + 1)"
     }
 
+    /// The names that an input gives the first columns, and an empty one for the URL's. An unnamed column is
+    /// named by its number, and a repeated name gets the number as a suffix.
+    func names(ofColumns count: Int, except urlColumn: Int) -> [String] {
+        var known: Set<String> = []
+        return (0..<count).map { index in
+            guard index != urlColumn else { return "" }
+            var name: String = self.name(ofColumn: index)
+            while !known.insert(name).inserted { name += "_\(index + 1)" }
+            return name
+        }
+    }
+
     var hasURLs: Bool { !data.isEmpty }
 
     /// Whether the header might as well be a row without a URL.

@@ -49,7 +49,7 @@ package struct SeedList: Sendable {
 
     /// Parses a cell of a list, which may lack its scheme.
     static func url(inCell cell: String) throws(InvalidURL) -> WebURL {
-        let hasSpaces = cell.utf8.contains { $0 <= 0x20 }
+        let hasSpaces = !cell.utf8.span.isWithin(0x21...0xFF)
         guard !hasSpaces || !["\n", "\t", " http://", " https://"].contains(where: { cell.contains($0) })
         else {
             throw InvalidURL(message: "expected a single URL; put each on its own row")

@@ -12,6 +12,8 @@ struct SeedParser: SeedRows {
     private var inexactLine: Int?
     private var wideLine: Int?
     private var ranks: RankReader = RankReader()
+    /// The column names for rows that have their URL in one column.
+    private var names: (urlColumn: Int, all: [String]) = (0, [])
 
     /// - Parameter text: The list's first lines, which decide its layout.
     init(_ text: [UInt8], name: String, column: String?) {
@@ -67,17 +69,20 @@ struct SeedParser: SeedRows {
             problem: row.isUnicode ? nil : TextFile.encodingProblem)
     }
 
-    /// The row's cells other than the URL, with their column names. An unnamed column is named by its number,
-    /// and a repeated name gets the number as a suffix.
-    private func otherCells(of row: DelimitedRows.Row, except column: Int) -> [(name: String, cell: String)] {
-        var names: Set<String> = []
-        return (0..<max(row.cells.count, layout.header.count)).filter { $0 != column }.map { index in
-            var name = index < layout.header.count ? layout.header[index] : ""
-            while name.isEmpty || !names.insert(name).inserted {
-                name += name.isEmpty ? "\(index + 1)" : "_\(index + 1)"
-            }
-            return (name, index < row.cells.count ? row.cells[index] : "")
+    /// The row's cells other than the URL, with their column names.
+    private mutating func otherCells(of row: DelimitedRows.Row, except column: Int) -> [(
+        name: String, cell: String
+    )] {
+        let width: Int = max(row.cells.count, layout.header.count)
+        if names.urlColumn != column || names.all.count < width {
+            names = (column, layout.names(ofColumns: width, except: column))
         }
+        var cells: [(name: String, cell: String)] = []
+        cells.reserveCapacity(width)
+        for index in 0..<width where index != column {
+            cells.append((names.all[index], index < row.cells.count ? row.cells[index] : ""))
+        }
+        return cells
     }
 
     /// The fast path for a one-line row whose URL cell is printable ASCII. Consumes nothing if the row needs
@@ -94,7 +99,8 @@ struct SeedParser: SeedRows {
 
     /// The next line's URL cell and rank, and where that line ends.
     private func simpleCell() -> (cell: String, rank: Int?, end: Int)? {
-        let (bytes, start) = (rows.lines.bytes, rows.lines.offset)
+        let (text, start) = (rows.lines.bytes, rows.lines.offset)
+        let bytes = text.span
         guard start < bytes.count, (0x21...0x7E).contains(bytes[start]), bytes[start] != UInt8(ascii: "#")
         else { return nil }
         var position = start
@@ -105,7 +111,7 @@ struct SeedParser: SeedRows {
             guard let (content, end) = cell(in: bytes, at: position) else { return nil }
             if column == layout.column { urlCell = content }
             if column == layout.rankColumn, !content.isEmpty {
-                rank = RankReader.plainRank(in: bytes[content])
+                rank = RankReader.plainRank(in: text[content])
                 if rank == nil { return nil }
             }
             position = end
@@ -113,16 +119,16 @@ struct SeedParser: SeedRows {
             guard bytes[end] == layout.delimiter else { return nil }
             (position, column) = (end + 1, column + 1)
         }
-        guard !urlCell.isEmpty, bytes[urlCell].allSatisfy({ $0 > 0x20 && $0 < 0x7F }),
+        guard !urlCell.isEmpty, bytes.extracting(urlCell).isWithin(0x21...0x7E),
             layout.header.isEmpty || column < layout.header.count || wideLine != nil,
             column == 0 || inexactLine != nil
-                || (try? UTF8Span(validating: bytes.span.extracting(start..<position))) != nil
+                || (try? UTF8Span(validating: bytes.extracting(start..<position))) != nil
         else { return nil }
-        return (String(decoding: bytes[urlCell], as: UTF8.self), rank, position)
+        return (String(copying: bytes.extracting(urlCell)), rank, position)
     }
 
     /// Scans a cell up to its closing quote, or else to the first delimiter, quote or line ending.
-    private func cell(in bytes: [UInt8], at start: Int) -> (content: Range<Int>, end: Int)? {
+    private func cell(in bytes: Span<UInt8>, at start: Int) -> (content: Range<Int>, end: Int)? {
         let quote = UInt8(ascii: "\"")
         let isQuoted = start < bytes.count && bytes[start] == quote
         let (first, stop) = isQuoted ? (start + 1, quote) : (start, layout.delimiter ?? quote)
@@ -140,7 +146,9 @@ struct SeedParser: SeedRows {
     private mutating func urlColumn(of row: DelimitedRows.Row) -> Int? {
         let number = row.line.number
         if row.cells == layout.header { return nil }
-        if !layout.header.isEmpty, row.cells.dropFirst(layout.header.count).contains(where: { !$0.isEmpty }) {
+        if !layout.header.isEmpty, row.cells.count > layout.header.count,
+            row.cells.dropFirst(layout.header.count).contains(where: { !$0.isEmpty })
+        {
             wideLine = wideLine ?? number
         }
         if number < layout.headerLine, !row.line.text.contains("://") { return nil }

@@ -24,7 +24,13 @@ package struct TextFile: Sendable {
         /// False if `text` has U+FFFD in place of invalid bytes.
         package var isUnicode: Bool = true
 
-        var isBlankOrComment: Bool { text.first { !$0.isWhitespace } ?? "#" == "#" }
+        var isBlankOrComment: Bool {
+            // Looking up a character's Unicode properties is slow.
+            if let first = text.utf8.first, (0x21...0x7E).contains(first), first != UInt8(ascii: "#") {
+                return false
+            }
+            return text.first { !$0.isWhitespace } ?? "#" == "#"
+        }
 
         /// Whether a part of the text has none of the line's invalid bytes.
         package func isExact(_ part: String) -> Bool {
@@ -33,12 +39,12 @@ package struct TextFile: Sendable {
 
         /// The trimmed text before any `#` that follows white space.
         package var withoutComment: Substring {
-            var rest = text[...]
-            while let mark = rest.utf8.firstIndex(of: UInt8(ascii: "#")) {
-                rest = text[text.utf8.index(after: mark)...]
-                if text[..<mark].last?.isWhitespace == true {
-                    return text[..<mark].trimmed
-                }
+            let bytes = text.utf8.span
+            var mark: Int = bytes.position(of: UInt8(ascii: "#"))
+            while mark < bytes.count {
+                let before: Substring = text[..<text.utf8.index(text.startIndex, offsetBy: mark)]
+                if before.last?.isWhitespace == true { return before.trimmed }
+                mark = bytes.position(of: UInt8(ascii: "#"), from: mark + 1)
             }
             return text[...].trimmed
         }
