@@ -83,7 +83,4 @@ extension DeclaredField {
     var isFile: Bool { elementKind ?? kind == .file }
 
     var readsContent: Bool { if case .content = source { true } else { false } }
-
-    /// Whether its value comes from the page, and not from a template.
-    var readsPage: Bool { if case .template = source { false } else { true } }
 }

@@ -1,7 +1,9 @@
 import MocraFastPath
 
 /// An item's field in a declared module: how it is extracted, and the type that it is converted to.
-struct DeclaredField: Sendable {
+///
+/// Shape: a class, since every row would copy a struct with its selector and patterns.
+final class DeclaredField: Sendable {
     /// The type of a field's value.
     enum Kind: String, Sendable, CaseIterable {
         case string, int, float, bool, url, time, list, file
@@ -13,27 +15,56 @@ struct DeclaredField: Sendable {
         case content(DeclaredContent)
     }
 
-    var name: String
-    var source: Source
+    let name: String
+    let source: Source
     /// Nil keeps the value as it is extracted, so a JSON number stays a number.
-    var kind: Kind?
+    let kind: Kind?
     /// The type of a list's elements.
-    var elementKind: Kind?
-    var isRequired = false
-    var fallback: DeclaredValue?
+    let elementKind: Kind?
+    let isRequired: Bool
+    let fallback: DeclaredValue?
     /// Whether leading and trailing whitespace is removed.
-    var isTrimmed = true
+    private let isTrimmed: Bool
     /// Narrows the text to this pattern's first group, or else to its whole match.
-    var match: TextPattern?
+    private let match: TextPattern?
     /// Decides between the readings of an ambiguous number or date.
-    var locale: ValueLocale?
-    var format: DateFormat?
+    private let locale: ValueLocale?
+    private let format: DateFormat?
     /// Whether its pattern selects part of a number on purpose.
-    var splitsNumbers = false
+    private let splitsNumbers: Bool
     /// Whether a list drops its empty and unconvertible elements instead of keeping their places.
-    var isCompact = false
+    private let isCompact: Bool
     /// Whether it is selected from the whole page, even inside `each`.
-    var isPageLevel = false
+    private let isPageLevel: Bool
+    /// The type that each match is converted to.
+    private let valueKind: Kind?
+    private let isNumeric: Bool
+    /// Whether its value comes from the page, and not from a template.
+    let readsPage: Bool
+
+    init(
+        name: String, source: Source, kind: Kind?, elementKind: Kind?, isRequired: Bool,
+        fallback: DeclaredValue?,
+        isTrimmed: Bool, match: TextPattern?, locale: ValueLocale?, format: DateFormat?, splitsNumbers: Bool,
+        isCompact: Bool, isPageLevel: Bool
+    ) {
+        self.name = name
+        self.source = source
+        self.kind = kind
+        self.elementKind = elementKind
+        self.isRequired = isRequired
+        self.fallback = fallback
+        self.isTrimmed = isTrimmed
+        self.match = match
+        self.locale = locale
+        self.format = format
+        self.splitsNumbers = splitsNumbers
+        self.isCompact = isCompact
+        self.isPageLevel = isPageLevel
+        valueKind = elementKind ?? kind == .file ? .url : kind == .list ? elementKind : kind
+        isNumeric = valueKind == .int || valueKind == .float
+        readsPage = if case .template = source { false } else { true }
+    }
 
     /// The values of one page's page-level fields, by name.
     typealias PageValues = [String: DeclaredValue?]
@@ -55,9 +86,6 @@ struct DeclaredField: Sendable {
         }
     }
 
-    private var valueKind: Kind? { isFile ? .url : kind == .list ? elementKind : kind }
-    private var isNumeric: Bool { valueKind == .int || valueKind == .float }
-
     /// Extracts and converts the field's value. Nil if nothing matches or converts.
     ///
     /// Errors: `DeclaredError` if a template needs a field that the input lacks.
@@ -65,23 +93,30 @@ struct DeclaredField: Sendable {
         in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput,
         _ problems: inout FieldProblems, _ pageValues: inout PageValues
     ) throws(DeclaredError) -> DeclaredValue? {
-        if isPageLevel, let known = pageValues[name] { return known }
-        let part = isPageLevel ? .page : part
-        var value: DeclaredValue?
-        if kind == .list {
-            var found = try findAll(in: part, of: page, input)
-            var values: [DeclaredValue?] = []
-            for index in found.indices {
-                if isNumeric { found[index].findSplitDigits(after: index > 0 ? found[index - 1] : nil) }
-                values.append(converted(found[index], page, &problems))
-            }
-            value = list(values, found)
-        } else if var found = try findFirst(in: part, of: page, input) {
-            if isNumeric { found.findSplitDigits(after: nil) }
-            value = converted(found, page, &problems)
-        }
-        if isPageLevel { pageValues[name] = .some(value) }
+        guard isPageLevel else { return try value(in: part, of: page, input, &problems) }
+        if let known = pageValues[name] { return known }
+        let value: DeclaredValue? = try value(in: .page, of: page, input, &problems)
+        pageValues[name] = .some(value)
         return value
+    }
+
+    private func value(
+        in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput,
+        _ problems: inout FieldProblems
+    ) throws(DeclaredError) -> DeclaredValue? {
+        guard case .list = kind else {
+            guard var found = try findFirst(in: part, of: page, input) else { return nil }
+            if isNumeric { found.findSplitDigits(after: nil) }
+            return converted(&found, page, &problems)
+        }
+        var found = try findAll(in: part, of: page, input)
+        var values: [DeclaredValue?] = []
+        for index in found.indices {
+            if isNumeric { found[index].findSplitDigits(after: index > 0 ? found[index - 1] : nil) }
+            var element: Found = found[index]
+            values.append(converted(&element, page, &problems))
+        }
+        return list(values, found)
     }
 
     /// Builds a list's value, or nil if it counts as missing. Unless the list is compact, each match keeps
@@ -96,10 +131,11 @@ struct DeclaredField: Sendable {
         return .list(zip(values, blanks).map { $0 ?? ($1 && isText ? .text("") : .null) })
     }
 
-    private func converted(_ found: Found, _ page: borrowing Response, _ problems: inout FieldProblems)
+    private func converted(_ found: inout Found, _ page: borrowing Response, _ problems: inout FieldProblems)
         -> DeclaredValue?
     {
-        guard let found = narrowed(found, page) else { return nil }
+        guard narrow(&found, page) else { return nil }
+        guard valueKind != nil else { return found.value }
         var conversion = convert(found, locale, page)
         if conversion.problem == .ambiguous || conversion.problem == .partialMatch, locale == nil,
             let locale = Self.locale(of: found, page)
@@ -151,7 +187,7 @@ struct DeclaredField: Sendable {
         case .template(let template): return Found(value: try template.value(input, page: page.url.href))
         case .expression(let expression):
             guard let first = page.first(expression, in: part) else { return nil }
-            guard valueKind == .url else { return found(first) }
+            guard case .url = valueKind else { return found(first) }
             // A URL is that of the first match that has one.
             let isLink = { (part: PagePart) in Response.link(of: part) != nil }
             let link = first.elements.first(where: isLink)
@@ -178,19 +214,21 @@ struct DeclaredField: Sendable {
         }
     }
 
-    /// After `trim` and `match`; nil if nothing is left.
-    private func narrowed(_ found: Found, _ page: borrowing Response) -> Found? {
-        var found = found
-        if case .text(let text) = found.value, isTrimmed { found.value = .text(String(text[...].trimmed)) }
+    /// Applies `trim` and `match`. Returns false if nothing is left.
+    private func narrow(_ found: inout Found, _ page: borrowing Response) -> Bool {
+        if isTrimmed, case .text(var text) = found.value {
+            text.trim()
+            found.value = .text(text)
+        }
         if let match {
             guard let first = match.firstMatch(in: found.value.text, faults: page.facts.faults) else {
-                return nil
+                return false
             }
             found.value = .text(first.value)
             found.match = isNumeric && !splitsNumbers ? first : nil
         }
         // An empty value counts as missing.
-        return found.value.isBlank ? nil : found
+        return !found.value.isBlank
     }
 
     private func convert(_ found: Found, _ locale: ValueLocale?, _ page: borrowing Response) -> Conversion<
@@ -215,9 +253,10 @@ struct DeclaredField: Sendable {
     }
 
     private func number(_ found: Found, _ locale: ValueLocale?) -> Conversion<String> {
-        guard case .text(let text) = found.value else { return Conversion(found.value.text) }
+        guard case .text(var text) = found.value else { return Conversion(found.value.text) }
+        text.trim()
         let reader = NumberReader(locale: locale, wantsInteger: valueKind == .int)
-        let number = found.match.map { reader.read($0) } ?? reader.read(String(text[...].trimmed))
+        let number = found.match.map { reader.read($0) } ?? reader.read(text)
         guard let value = number.value, found.split?.spoils(value, isFromText: found.isWholeText) == true
         else { return number }
         return Conversion(nil, .splitDigits)

@@ -288,16 +288,20 @@ struct DeclaredNode: Sendable {
     ) throws -> Result<DeclaredItem, MissingRequiredFields> {
         // An item without any field from the page is never considered empty.
         var item = DeclaredItem()
+        item.fields.reserveCapacity(fields.count)
         item.isEmpty = fields.contains(where: \.readsPage)
         var missing: [String] = []
         for (index, field) in fields.enumerated() {
             let found = try field.value(in: part, of: page, input, &problems, &pageValues)
-            if found != nil { matched[index] = true }
-            if case .template = field.source { matched[index] = true }
-            let value = found ?? field.fallback
-            if value == nil, field.isRequired { missing.append(field.name) }
-            if found != nil, field.readsPage { item.isEmpty = false }
-            item.fields.append((field.name, value ?? .null))
+            guard let found else {
+                if !field.readsPage { matched[index] = true }
+                if field.isRequired, field.fallback == nil { missing.append(field.name) }
+                item.fields.append((field.name, field.fallback ?? .null))
+                continue
+            }
+            matched[index] = true
+            if field.readsPage { item.isEmpty = false }
+            item.fields.append((field.name, found))
         }
         return missing.isEmpty ? .success(item) : .failure(MissingRequiredFields(names: missing))
     }

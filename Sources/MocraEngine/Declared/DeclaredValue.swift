@@ -89,7 +89,13 @@ enum DeclaredValue: Sendable, Equatable {
     /// The elements that are not placeholders for an empty cell.
     var entries: [DeclaredValue] { elements.filter { !$0.isBlank } }
 
-    var isBlank: Bool { self == .null || self == .text("") }
+    var isBlank: Bool {
+        switch self {
+        case .null: true
+        case .text(let text): text.isEmpty
+        case .boolean, .integer, .number, .json: false
+        }
+    }
 
     private static func node(_ json: [UInt8]) -> JSONNode? {
         // The bytes were written by mocra or taken from a parsed document, so they are valid.

@@ -68,7 +68,12 @@ extension Response {
         case .css(let selector): markup(of: part, isChained: isChained)?.first(selector).map(PagePart.element)
         case .xpath(let expression):
             markup(of: part, isChained: isChained)?.first(expression).map(PagePart.element)
-        case .json(let path): json(path, in: part).nodes.first.map(PagePart.value)
+        case .json(let path):
+            if case .value(let node) = part {
+                node.first(path).map(PagePart.value)
+            } else {
+                json(path, in: part).nodes.first.map(PagePart.value)
+            }
         default: apply(step, to: part, isChained: isChained, wantsFirst: true).first
         }
     }
