@@ -4,10 +4,13 @@ internal import Glibc
 package import MocraEngine
 package import MocraFastPath
 internal import MocraWorkers
+internal import Synchronization
 
 extension CrawlPlan {
     /// The path of the site index, relative to the state directory.
     static let indexName = "/index"
+    /// The indexes of link checks that await their report, by path. Reopening one would replay its log.
+    private static let linkIndexes: Mutex<[String: SiteIndex]> = Mutex([:])
 
     var checksLinks: Bool { files?.checksLinks == true }
 
@@ -26,7 +29,10 @@ extension CrawlPlan {
             return nil
         }
         try makeOutputDirectories(isResuming: state.map { CrawlState.exists($0) } ?? false)
-        let index = checksLinks || content?.dropsDuplicates == true ? try Self.index(state: state) : nil
+        let hasIndex: Bool = checksLinks || content?.dropsDuplicates == true
+        let path: String? = hasIndex ? try Self.indexPath(state: state) : nil
+        let index: SiteIndex? = path.map(SiteIndex.init)
+        if checksLinks, let path { Self.linkIndexes.withLock { $0[path] = index } }
         return SiteFeatures(
             content: try content?.content(index: index), saving: try saving(),
             assets: files?.assetKinds ?? [],
@@ -130,8 +136,14 @@ extension CrawlPlan {
 
     /// The result of `--check-links`; nil without that flag, and after an interruption.
     func linkReport(_ summary: RunSummary, state: String?) async throws -> LinkReport? {
-        guard checksLinks, summary.outcome != .stopped, summary.outcome != .cancelled else { return nil }
-        let index = try Self.index(state: state)
+        guard checksLinks else { return nil }
+        let path: String = try Self.indexPath(state: state)
+        let index: SiteIndex =
+            Self.linkIndexes.withLock { $0.removeValue(forKey: path) } ?? SiteIndex(path: path)
+        guard summary.outcome != .stopped, summary.outcome != .cancelled else {
+            await index.close()
+            return nil
+        }
         let statuses = try files?.statuses() ?? []
         do {
             let run = try state.map { try StoredRun(reading: $0) }
@@ -144,9 +156,9 @@ extension CrawlPlan {
         }
     }
 
-    private static func index(state: String?) throws -> SiteIndex {
+    private static func indexPath(state: String?) throws -> String {
         // The name `store` makes a backup copy the index consistently, after the crawl's own store.
-        SiteIndex(path: try (state ?? TemporaryDirectory.path()) + indexName + "/store")
+        try (state ?? TemporaryDirectory.path()) + indexName + "/store"
     }
 }
 
