@@ -88,7 +88,9 @@ extension ErasedNode {
         outer.parse = { [parse] response, context in
             var output = try await parse(response, context)
             output.validators = Validators(response)
-            if output.reading == nil { output.reading = PageReading(startOf: response, rules) }
+            if output.reading == nil {
+                output.reading = PageReading(startOf: response, rules, last: context.lastReading)
+            }
             return output
         }
         outer.handleStatus = { [handleStatus] response, context in

@@ -44,6 +44,8 @@ public struct ParseContext: Sendable {
     var keepsNoindex: Bool = false
     /// Set if the run drops copies of canonical pages.
     var copyJudge: (any CopyJudge)?
+    /// How a recrawl read the page at an earlier visit.
+    var lastReading: PageReading?
     /// Empty for a run without an account.
     var account = ""
 

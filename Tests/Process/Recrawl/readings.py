@@ -140,6 +140,23 @@ def test_ignore_rules(lab: Lab) -> None:
         assert "--ignore-" in crawl.log
 
 
+def test_identical_bytes_hide_no_other_change(lab: Lab) -> None:
+    text = page(product("kettle", more="<p>Café<p class=stock>5 left<a href=/deep>More</a>")).body
+    site = serve(lab, {"/same": Reply(text), "/charset": Reply(text), "/robots": Reply(text)})
+    site.pages["/deep"] = page(product("deep", more="<a href=/deeper>More</a>"))
+    site.pages["/deeper"] = page(product("deeper"))
+    crawl = Crawl(lab, site.url, "--changes")
+    crawl.arguments = [each for each in crawl.arguments if each not in ("--robots", "ignore")]
+    assert len(crawl.run("--depth", "2")) == 5
+    assert crawl.run("--depth", "2") == []
+    # Only an unchanged page leads to it.
+    assert changes(crawl.run()) == [("new", "/deeper")]
+    site.pages["/charset"] = Reply(text, "text/html; charset=koi8-r")
+    site.pages["/robots"] = Reply(text, headers={"X-Robots-Tag": "noindex"})
+    assert changes(crawl.run()) == [("changed", "/charset"), ("removed", "/robots")]
+    assert changes(crawl.run("--ignore-selector", ".stock")) == changed("/same", "/charset")
+
+
 def test_fields_are_compared_by_their_meaning(lab: Lab) -> None:
     def body(run: int, photo: str) -> Reply:
         size = {"w": 1, "h": 2} if run == 1 else {"h": 2, "w": 1}

@@ -42,12 +42,16 @@ struct PageReading: Sendable {
     /// The hash of the text, if that is short enough to be a notice.
     private(set) var noticeDigest: UInt64?
     var problem: Problem?
+    /// A hash of everything that it was computed from. Nil if it cannot stand in for a later reading.
+    private(set) var source: URLFingerprint?
+    /// Whether it comes from the history.
+    private(set) var isStored: Bool = false
 
     /// Reads only enough to recognize a failure.
-    init(startOf response: borrowing Response, _ rules: ComparisonRules) {
+    init(startOf response: borrowing Response, _ rules: ComparisonRules, last: PageReading?) {
         guard response.download.savedFile == nil, !response.isBodySkipped else { return }
         if response.isHTML {
-            _ = read(response.document, .start(bytes: Self.noticeBytesMax + 1), rules)
+            readHTML(of: response, .start(bytes: Self.noticeBytesMax + 1), rules, last: last)
         } else if response.bodyBytes <= Self.noticeBytesMax, response.contentType?.isText == true {
             _ = readText(of: response, rules)
         }
@@ -57,10 +61,13 @@ struct PageReading: Sendable {
     /// Reads all of a page.
     ///
     /// - Parameter content: What a response that is not HTML was converted to.
-    init(_ response: borrowing Response, content: String?, isWholePage: Bool, _ rules: ComparisonRules) {
+    init(
+        _ response: borrowing Response, content: String?, isWholePage: Bool, _ rules: ComparisonRules,
+        last: PageReading?
+    ) {
         let isPartial = response.isBodySkipped || response.isTruncated
         if response.isHTML, response.documentFormat == nil {
-            digest = read(response.document, isWholePage ? .wholePage : .main, rules)
+            readHTML(of: response, isWholePage ? .wholePage : .main, rules, last: last)
         } else if let content {
             digest = note(rules.comparable(text: Array(content.utf8)))
         } else {
@@ -70,6 +77,45 @@ struct PageReading: Sendable {
                 ? readText(of: response, rules) : bodyDigest
         }
         checkResponse(response)
+    }
+
+    /// Takes the last reading if nothing that it depends on has changed, so that no tree is built.
+    private mutating func readHTML(
+        of response: borrowing Response, _ extent: VisibleText.Extent, _ rules: ComparisonRules,
+        last: PageReading?
+    ) {
+        let source: URLFingerprint = Self.source(of: response, extent, rules)
+        if let last, last.source == source {
+            self = last
+            return
+        }
+        digest = read(response.document, extent, rules)
+        // Whatever is wrong with a page must be found and reported at each visit.
+        if problem == nil, response.extractionFault == nil, response.extractionWarnings.isEmpty {
+            self.source = source
+        }
+    }
+
+    private static func source(
+        of response: borrowing Response, _ extent: VisibleText.Extent, _ rules: ComparisonRules
+    ) -> URLFingerprint {
+        var writer = RowWriter(capacity: 256)
+        for text in [Release.version, response.url.href, response.download.typeField ?? ""] {
+            writer.text(text)
+        }
+        switch extent {
+        case .start: writer.byte(0)
+        case .main: writer.byte(1)
+        case .mainLessNavigation: writer.byte(2)
+        case .wholePage: writer.byte(3)
+        }
+        writer.number(rules.selectors.count)
+        for selector in rules.selectors { writer.text(selector.description) }
+        for pattern in rules.patterns { writer.text(pattern.description) }
+        let body: URLFingerprint = fingerprint(ofBody: response)
+        writer.sortable(body.high)
+        writer.sortable(body.low)
+        return URLFingerprint(writer.bytes.span)
     }
 
     private mutating func read(
@@ -88,7 +134,7 @@ struct PageReading: Sendable {
                 problem = .errorMessage
             }
         }
-        if case .start = extent { return textDigest }
+        if case .start = extent { return 0 }
         let strict = textDigest &+ Self.referencesDigest(of: visible, rules)
         guard !document.isXML else { return strict }
         var own = visible
@@ -163,8 +209,32 @@ struct PageReading: Sendable {
             }
         }
         guard validators.isEmpty else { return URLFingerprint(validators.span).low }
-        return response.withBody { body in
-            unsafe body.withUnsafeBytes { unsafe URLFingerprint($0.bindMemory(to: UInt8.self).span).low }
+        return fingerprint(ofBody: response).low
+    }
+
+    private static func fingerprint(ofBody response: borrowing Response) -> URLFingerprint {
+        response.withBody { body in
+            unsafe body.withUnsafeBytes { unsafe URLFingerprint($0.bindMemory(to: UInt8.self).span) }
+        }
+    }
+}
+
+/// The stored form of a reading that has a `source`.
+extension PageReading {
+    init(_ reader: inout RowReader) throws(RowError) {
+        isStored = true
+        source = URLFingerprint(high: try reader.sortable64(), low: try reader.sortable64())
+        digest = try reader.sortable64()
+        sketch = TextSketch(bits: try reader.sortable64())
+        if try reader.byte() != 0 { strictDigest = try reader.sortable64() }
+        if try reader.byte() != 0 { noticeDigest = try reader.sortable64() }
+    }
+
+    func write(to writer: inout RowWriter) {
+        for word in [source?.high ?? 0, source?.low ?? 0, digest, sketch.bits] { writer.sortable(word) }
+        for word in [strictDigest, noticeDigest] {
+            writer.byte(word == nil ? 0 : 1)
+            if let word { writer.sortable(word) }
         }
     }
 }

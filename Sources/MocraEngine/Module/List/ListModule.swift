@@ -106,7 +106,8 @@ private struct ListPage: Node {
         }
         let isIndexable =
             keepsNoindex || context.keepsNoindex || !response.robots.forbidsIndexing(at: response.fetchedAt)
-        found.features = try await features?.fields(of: response, isIndexable: isIndexable, &output)
+        found.features = try await features?.fields(
+            of: response, isIndexable: isIndexable, lastReading: context.lastReading, &output)
         if isIndexable || found.features?.file != nil {
             extract(from: response, into: &found, context, &output)
             if let saving = features?.saving, found.features?.file == nil {

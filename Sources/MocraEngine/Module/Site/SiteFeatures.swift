@@ -51,7 +51,8 @@ package final class SiteFeatures: Sendable {
     /// Computes the added fields, and saves the response if it is a file, even one marked `noindex`.
     @inline(never)
     func fields(
-        of response: borrowing Response, isIndexable: Bool, _ output: inout NodeOutput
+        of response: borrowing Response, isIndexable: Bool, lastReading: PageReading? = nil,
+        _ output: inout NodeOutput
     ) async throws(OutputFailure) -> Fields {
         var fields = Fields(file: try await saving?.file(of: response))
         if let warning = fields.file?.warning(for: response.url) { output.warn(warning) }
@@ -68,7 +69,8 @@ package final class SiteFeatures: Sendable {
         if let comparison, fields.file == nil {
             let converted = fields.content?.failure == nil ? fields.content?.content.body : nil
             output.reading = PageReading(
-                response, content: converted, isWholePage: content?.extent == .wholePage, comparison)
+                response, content: converted, isWholePage: content?.extent == .wholePage, comparison,
+                last: lastReading)
             if fields.content?.failure != nil { output.reading?.problem = .unreadable }
         }
         return fields
@@ -114,8 +116,8 @@ package final class SiteFeatures: Sendable {
         return Workflow(nodes: nodes + [embedded])
     }
 
+    /// Closes the index, unless the report of a link check has yet to read it.
     package func close() async {
-        await content?.duplicates?.close()
-        await links?.index.close()
+        if links == nil { await content?.duplicates?.close() }
     }
 }

@@ -211,6 +211,7 @@ struct HistorySweeper: Sendable {
                         rows.schedule(&page, id, at: 0, pass.keys)
                         rows.delete(pass.keys.row(.trail, id))
                         rows.delete(pass.keys.row(.sketch, id))
+                        rows.delete(pass.keys.row(.reading, id))
                         if pass.keepsTexts { rows.delete(pass.keys.row(.text, id)) }
                         rows.delete(key)
                         continue

@@ -223,9 +223,15 @@ struct ChangeRecorder {
         page.itemCount = listsPages ? max(page.itemCount, itemCount) : itemCount
         page.unkeyedCount = listsPages ? page.itemCount : visit.items.count { !$0.isKeyed }
         page.coverage = visit.coverage
+        recordReading()
         recordText()
         recordTrail()
         return true
+    }
+
+    private func recordReading() {
+        guard let reading = visit.reading, reading.source != nil, !reading.isStored else { return }
+        rows.put(pass.keys.row(.reading, visit.id), bytes: reading.bytes)
     }
 
     private func recordText() {

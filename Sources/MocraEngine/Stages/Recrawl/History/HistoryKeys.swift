@@ -16,10 +16,11 @@ import MocraFastPath
 /// prefix | 9                                               the directory of saved files
 /// prefix | 10 | host key | kind | id (16 bytes)            DocumentText
 /// prefix | 11 | host key | kind | id (16 bytes)            SourceRow
+/// prefix | 12 | host key | kind | id (16 bytes)            PageReading
 /// ```
 struct HistoryKeys: Sendable {
     enum Kind: UInt8 {
-        case page, trail, item, sketch, held, orphan, text, source
+        case page, trail, item, sketch, held, orphan, text, source, reading
 
         /// Version 0.2 reads section 2, and knows only the first three kinds.
         fileprivate var section: UInt8 {
@@ -30,6 +31,7 @@ struct HistoryKeys: Sendable {
             case .orphan: 6
             case .text: 10
             case .source: 11
+            case .reading: 12
             }
         }
     }

@@ -187,6 +187,7 @@ struct PageRow: HistoryRow, Sendable {
 }
 
 extension DocumentText: HistoryRow {}
+extension PageReading: HistoryRow {}
 
 /// The last version of one item.
 struct ItemRow: HistoryRow, Sendable {
