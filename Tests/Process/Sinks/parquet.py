@@ -205,9 +205,12 @@ def test_scheduled_runs_append(lab: Lab) -> None:
     assert outputs(lab) == ["items.parquet"] and len(check_against_lines(lab, "items.parquet")) >= 2
 
 
-def crawl_through_kills(lab: Lab, site: Site, kills: int, *flags: str) -> None:
-    """Ends the crawl at seeded points, and checks that no finished file is unreadable or loses its rows."""
-    rng, finished = random.Random(6), {}
+def crawl_through_kills(lab: Lab, site: Site, kills: int, *flags: str) -> set[str]:
+    """Ends the crawl at seeded points, and checks that no finished file is unreadable or loses its rows.
+
+    Returns the files that were open at a Ctrl-C, which finishes a part at any size.
+    """
+    rng, finished, stopped = random.Random(6), {}, set()
     # An earlier crawl's files stay until the first write.
     earlier = set(lab.directory.glob("*.parquet"))
     arguments = ["crawl", "--module", "api.toml", *FAST, *BOTH, "--concurrency", "1", *flags]
@@ -225,11 +228,14 @@ def crawl_through_kills(lab: Lab, site: Site, kills: int, *flags: str) -> None:
         paths = sorted(set(lab.directory.glob("*.parquet")) - earlier)
         for path in paths:
             pq.read_table(path)
+        if number % 3 == 1:
+            stopped |= {path.name for path in paths[-1:]}
         # Only the last file can be resumed.
         finished |= {path: path.read_bytes() for path in paths[:-1] if path not in finished}
         arguments = ["crawl", "--resume", ".mocra/api"]
     run(lab, *arguments)
     assert all(path.read_bytes() == content for path, content in finished.items())
+    return stopped
 
 
 def test_kills(lab: Lab) -> None:
@@ -252,12 +258,13 @@ def test_rotation_through_kills(lab: Lab) -> None:
     site = serve_items(lab, generate(seed=8, count=1500), 10)
     for stale in ("items-00090.parquet", "items-00091.parquet.partial"):
         (lab.directory / stale).write_text("from an earlier crawl")
-    crawl_through_kills(lab, site, 30 if lab.options.full else 4, "--rotate", "20kB")
+    stopped = crawl_through_kills(lab, site, 30 if lab.options.full else 4, "--rotate", "20kB")
     names = outputs(lab)
     assert len(names) > 3 and names == [f"items-{n + 1:05}.parquet" for n in range(len(names))], names
     assert len(check_against_lines(lab, *names)) == 1500
-    sizes = [(lab.directory / name).stat().st_size for name in names]
-    assert all(12_000 < size < 30_000 for size in sizes[:-1]), sizes
+    sizes = {name: (lab.directory / name).stat().st_size for name in names}
+    assert max(sizes.values()) < 30_000, sizes
+    assert all(sizes[name] > 12_000 for name in set(names[:-1]) - stopped), (sizes, stopped)
 
     run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, "--no-state", "--rotate", "50kB")
     assert 1 < len(outputs(lab)) < len(names) and len(check_against_lines(lab, *outputs(lab))) == 1500
