@@ -55,9 +55,8 @@ public struct JSONWriter: Sendable {
     /// Writes a member's name; one value must follow.
     public mutating func key(_ name: String) {
         precondition(depth > 0 && openObjects & 1 == 1, "a JSON key outside an object")
-        string(name)
-        bytes.append(UInt8(ascii: ":"))
-        needsComma = false
+        var name = name
+        name.withUTF8 { unsafe appendString($0, isValid: true, isKey: true) }
     }
 
     /// Ends a line of JSON Lines after one whole value.
@@ -98,23 +97,21 @@ public struct JSONWriter: Sendable {
 
     /// Writes a string.
     public mutating func string(_ value: String) {
-        separate()
         var value = value
-        value.withUTF8 { unsafe appendQuoted($0, isValid: true) }
+        value.withUTF8 { unsafe appendString($0, isValid: true) }
     }
 
     /// Writes bytes as a string; whatever is not well-formed UTF-8 becomes U+FFFD, as the Unicode Standard's
     /// "substitution of maximal subparts" does it.
     public mutating func string(utf8 value: Span<UInt8>) {
-        separate()
-        unsafe value.withUnsafeBufferPointer { unsafe appendQuoted($0, isValid: false) }
+        unsafe value.withUnsafeBufferPointer { unsafe appendString($0, isValid: false) }
     }
 
     /// Writes bytes that are one JSON value already, such as an encoder's output. They are not checked.
     public mutating func raw(_ value: Span<UInt8>) {
         precondition(!value.isEmpty, "an empty JSON value")
         separate()
-        unsafe value.withUnsafeBufferPointer { unsafe bytes.append(contentsOf: $0) }
+        unsafe bytes.append(bytes: value.bytes)
     }
 
     /// Writes a `JSONRepresentable` value.
@@ -210,26 +207,48 @@ public struct JSONWriter: Sendable {
             digits += 1
             rest /= 10
         }
-        let start = bytes.count
-        bytes.append(contentsOf: repeatElement(0, count: digits))
-        rest = value
-        for place in stride(from: start + digits - 1, through: start, by: -1) {
-            bytes[place] = UInt8(ascii: "0") + UInt8(truncatingIfNeeded: rest % 10)
-            rest /= 10
+        bytes.append(addingCapacity: digits) { output in
+            output.append(repeating: 0, count: digits)
+            var rest = value
+            for place in (0..<digits).reversed() {
+                output[place] = UInt8(ascii: "0") + UInt8(truncatingIfNeeded: rest % 10)
+                rest /= 10
+            }
         }
     }
 
-    /// Copies runs that need no escaping in bulk. `isValid` means that the text is known to be UTF-8.
-    private mutating func appendQuoted(_ text: UnsafeBufferPointer<UInt8>, isValid: Bool) {
+    /// - Parameter isValid: Whether the text is known to be UTF-8.
+    private mutating func appendString(_ text: UnsafeBufferPointer<UInt8>, isValid: Bool, isKey: Bool = false)
+    {
+        let rest = unsafe Self.skipPlain(text, from: 0)
+        let hasComma = exchange(&needsComma, with: !isKey)
+        let plain = unsafe text.span.extracting(first: rest).bytes
+        // Most strings are plain, and then take a single append.
+        bytes.append(addingCapacity: rest + 4) { output in
+            if hasComma { output.append(UInt8(ascii: ",")) }
+            output.append(UInt8(ascii: "\""))
+            output.append(bytes: plain)
+            guard rest == text.count else { return }
+            output.append(UInt8(ascii: "\""))
+            if isKey { output.append(UInt8(ascii: ":")) }
+        }
+        guard rest < text.count else { return }
+        unsafe appendEscaped(text, from: rest, isValid: isValid)
         bytes.append(UInt8(ascii: "\""))
-        var runStart = 0
-        var position = 0
+        if isKey { bytes.append(UInt8(ascii: ":")) }
+    }
+
+    /// Copies runs that need no escaping in bulk.
+    private mutating func appendEscaped(_ text: UnsafeBufferPointer<UInt8>, from start: Int, isValid: Bool) {
+        let all = unsafe text.span.bytes
+        var runStart = start
+        var position = start
         while true {
             position = unsafe Self.skipPlain(text, from: position)
             guard position < text.count else { break }
             let byte = unsafe text[position]
             if byte < 0x80 {
-                unsafe bytes.append(contentsOf: text[runStart..<position])
+                bytes.append(bytes: all.extracting(runStart..<position))
                 appendEscape(byte)
                 position += 1
                 runStart = position
@@ -237,12 +256,12 @@ public struct JSONWriter: Sendable {
             }
             let length = unsafe Self.sequenceLength(text, at: position)
             if !isValid, length < 0 {
-                unsafe bytes.append(contentsOf: text[runStart..<position])
+                bytes.append(bytes: all.extracting(runStart..<position))
                 bytes += [0xEF, 0xBF, 0xBD]
                 position += -length
                 runStart = position
             } else if unsafe length == 3 && Self.isLineSeparator(text, at: position) {
-                unsafe bytes.append(contentsOf: text[runStart..<position])
+                bytes.append(bytes: all.extracting(runStart..<position))
                 unsafe appendUnicodeEscape(0x2000 | UInt16(text[position + 2] & 0x3F))
                 position += 3
                 runStart = position
@@ -250,8 +269,7 @@ public struct JSONWriter: Sendable {
                 position += length
             }
         }
-        unsafe bytes.append(contentsOf: text[runStart...])
-        bytes.append(UInt8(ascii: "\""))
+        bytes.append(bytes: all.extracting(droppingFirst: runStart))
     }
 
     /// The next byte that is not printable ASCII or must be escaped, eight bytes a step.
@@ -263,11 +281,13 @@ public struct JSONWriter: Sendable {
             while position + 8 <= text.count {
                 let word = unsafe UnsafeRawPointer(address + position).loadUnaligned(as: UInt64.self)
                 // A byte's high bit is set if it was already, or if a subtraction borrowed. A borrow can flag
-                // extra bytes above a real hit but never hides one, so a clear word has no hits.
+                // extra bytes above a real hit but never hides one, so the lowest flag is a real hit.
                 let quote = word ^ (ones &* UInt64(UInt8(ascii: "\"")))
                 let backslash = word ^ (ones &* UInt64(UInt8(ascii: "\\")))
                 let hits = (word &- ones &* 0x20) | (quote &- ones) | (backslash &- ones) | word
-                guard hits & highs == 0 else { break }
+                guard hits & highs == 0 else {
+                    return position + (hits & highs).trailingZeroBitCount / 8
+                }
                 position += 8
             }
         }

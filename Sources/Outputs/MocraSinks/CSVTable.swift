@@ -80,9 +80,11 @@ package struct CSVTable: Sendable {
         var row: [UInt8] = []
         for (index, name) in (names + (takesRest ? [Self.restName] : [])).enumerated() {
             if index > 0 { row.append(separator.rawValue) }
-            append(escaped(Array(name.utf8)), to: &row)
+            let text = Array(name.utf8)
+            append(text: text.span, to: &row)
         }
-        return row + lineEnd
+        endLine(&row)
+        return row
     }
 
     /// Adopts the header row at the start of an existing file.
@@ -220,11 +222,14 @@ package struct CSVTable: Sendable {
         }
         if takesRest {
             if !cells.isEmpty { rows.append(separator.rawValue) }
-            if !rest.isEmpty { append(rest + [UInt8(ascii: "}")], to: &rows) }
+            if !rest.isEmpty {
+                let object = rest + [UInt8(ascii: "}")]
+                append(object.span, to: &rows)
+            }
         }
         // A row with one empty field would be a blank line, which many readers skip.
         if rows.count == start { rows += Array("\"\"".utf8) }
-        rows += lineEnd
+        endLine(&rows)
     }
 
     private func column(of name: Span<UInt8>, _ expected: Int) -> Int? {
@@ -238,44 +243,55 @@ package struct CSVTable: Sendable {
             rows += Array("\"\"".utf8)
             return
         }
-        var text: [UInt8] = []
-        line.withMeaning(of: value) { Self.copy($0, to: &text) }
-        append(value.kind == .string ? escaped(text) : text, to: &rows)
+        line.withMeaning(of: value) {
+            if value.kind == .string { append(text: $0, to: &rows) } else { append($0, to: &rows) }
+        }
     }
 
     // MARK: Helpers
 
-    private func escaped(_ text: [UInt8]) -> [UInt8] {
-        escaping.applies(to: text) ? [UInt8(ascii: "'")] + text : text
+    /// Appends a field that a spreadsheet must show as it is.
+    private func append(text: Span<UInt8>, to row: inout [UInt8]) {
+        guard escaping.applies(to: text) else { return append(text, to: &row) }
+        var escaped: [UInt8] = [UInt8(ascii: "'")]
+        Self.copy(text, to: &escaped)
+        append(escaped.span, to: &row)
     }
 
-    /// Tools such as `cut` would take a carriage return for a part of the last field.
-    private var lineEnd: [UInt8] { separator == .tab ? [0x0A] : [0x0D, 0x0A] }
+    private func endLine(_ row: inout [UInt8]) {
+        // Tools such as `cut` would take a carriage return for a part of the last field.
+        if separator != .tab { row.append(0x0D) }
+        row.append(0x0A)
+    }
 
     /// Appends a field, quoting it if a reader could misparse it.
-    private func append(_ field: [UInt8], to row: inout [UInt8]) {
-        let isPlain = field.allSatisfy { byte in
-            byte != separator.rawValue && byte != UInt8(ascii: "\"") && byte >= 0x20
+    private func append(_ field: Span<UInt8>, to row: inout [UInt8]) {
+        let (quote, separator) = (UInt8(ascii: "\""), separator.rawValue)
+        // Without branches, the compiler checks many bytes at once.
+        var special: UInt8 = 0
+        for index in field.indices {
+            let byte = field[index]
+            special |= (byte == separator ? 1 : 0) | (byte == quote ? 1 : 0) | (byte < 0x20 ? 1 : 0)
         }
-        guard !isPlain || field.first == 0x20 || field.last == 0x20 else {
-            row += field
-            return
+        guard special != 0 || !field.isEmpty && (field[0] == 0x20 || field[field.count - 1] == 0x20) else {
+            return Self.copy(field, to: &row)
         }
-        row.append(UInt8(ascii: "\""))
-        for byte in field {
-            if byte == UInt8(ascii: "\"") { row.append(byte) }
-            row.append(byte)
+        row.append(quote)
+        var start = 0
+        while let end = field.offset(of: quote, from: start) {
+            Self.copy(field.extracting(start...end), to: &row)
+            row.append(quote)
+            start = end + 1
         }
-        row.append(UInt8(ascii: "\""))
+        Self.copy(field.extracting(droppingFirst: start), to: &row)
+        row.append(quote)
     }
 
     private static func copy(_ bytes: Span<UInt8>, to text: inout [UInt8]) {
-        unsafe bytes.withUnsafeBufferPointer { unsafe text.append(contentsOf: $0) }
+        unsafe text.append(bytes: bytes.bytes)
     }
 
     private static func isSame(_ key: [UInt8], _ name: Span<UInt8>) -> Bool {
-        guard key.count == name.count else { return false }
-        for index in 0..<key.count where key[index] != name[index] { return false }
-        return true
+        key.count == name.count && name.compared(with: key.span) == 0
     }
 }

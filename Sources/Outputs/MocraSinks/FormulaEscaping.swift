@@ -6,6 +6,12 @@ package enum FormulaEscaping: UInt8, Sendable {
     case signedText = 1
     case formulas = 2
 
+    func applies(to text: Span<UInt8>) -> Bool {
+        // Most text starts with a letter or a digit, and is not worth a copy.
+        guard !text.isEmpty, !ASCII.isLetter(text[0]), !ASCII.isDigit(text[0]) else { return false }
+        return applies(to: unsafe text.withUnsafeBufferPointer { unsafe Array($0) })
+    }
+
     func applies(to text: [UInt8]) -> Bool {
         guard self != .none else { return false }
         if text.first == 0x09 || text.first == 0x0D { return true }

@@ -23,16 +23,11 @@ package struct KeyPrefix: Sendable, Equatable {
     /// The first key after all that have this prefix.
     var upperBound: [UInt8] { Self.bytes(of: number + 1) }
 
-    func append(to bytes: inout [UInt8]) {
-        unsafe withUnsafeBytes(of: number.bigEndian) {
-            unsafe bytes.append(contentsOf: $0.suffix(Self.byteCount))
-        }
-    }
-
     /// Appends the prefix and then the key.
     func append(_ key: borrowing RawSpan, to bytes: inout [UInt8]) {
-        append(to: &bytes)
-        unsafe key.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
+        let word: [1 of UInt64] = [number.bigEndian]
+        unsafe bytes.append(bytes: word.span.bytes.extracting(last: Self.byteCount))
+        bytes.append(bytes: key)
     }
 
     private static func bytes(of number: UInt64) -> [UInt8] {

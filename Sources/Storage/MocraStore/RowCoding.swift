@@ -32,12 +32,15 @@ package struct RowError: Error, Sendable, Equatable, CustomStringConvertible {
     @inlinable package mutating func byte(_ value: UInt8) { bytes.append(value) }
 
     @inlinable package mutating func number(_ value: UInt64) {
-        var rest = value
-        while rest >= 0x80 {
-            bytes.append(UInt8(truncatingIfNeeded: rest) | 0x80)
-            rest >>= 7
+        guard value >= 0x80 else { return byte(UInt8(value)) }
+        bytes.append(addingCapacity: (70 - value.leadingZeroBitCount) / 7) { output in
+            var rest = value
+            while rest >= 0x80 {
+                output.append(UInt8(truncatingIfNeeded: rest) | 0x80)
+                rest >>= 7
+            }
+            output.append(UInt8(rest))
         }
-        bytes.append(UInt8(rest))
     }
 
     @inlinable package mutating func number(_ value: Int) {
@@ -55,23 +58,24 @@ package struct RowError: Error, Sendable, Equatable, CustomStringConvertible {
     }
 
     /// Appends bytes without a length prefix.
-    @inlinable package mutating func append(_ value: RawSpan) {
-        unsafe value.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
-    }
+    @inlinable package mutating func append(_ value: RawSpan) { bytes.append(bytes: value) }
 
     @inlinable package mutating func text(_ value: some StringProtocol) {
         number(value.utf8.count)
-        bytes += value.utf8
+        let isCopied: Void? = value.utf8.withContiguousStorageIfAvailable {
+            unsafe append($0.span.bytes)
+        }
+        if isCopied == nil { bytes += value.utf8 }
     }
 
     /// Appends eight big-endian bytes, so that keys sort by this value.
     @inlinable package mutating func sortable(_ value: UInt64) {
-        unsafe withUnsafeBytes(of: value.bigEndian) { unsafe bytes.append(contentsOf: $0) }
+        unsafe withUnsafeBytes(of: value.bigEndian) { unsafe append($0.bytes) }
     }
 
     /// Appends four big-endian bytes.
     @inlinable package mutating func sortable(_ value: UInt32) {
-        unsafe withUnsafeBytes(of: value.bigEndian) { unsafe bytes.append(contentsOf: $0) }
+        unsafe withUnsafeBytes(of: value.bigEndian) { unsafe append($0.bytes) }
     }
 }
 
@@ -103,12 +107,14 @@ package struct RowReader: ~Escapable {
     @_lifetime(self: copy self)
     package mutating func number() throws(RowError) -> UInt64 {
         var value: UInt64 = 0
-        for shift in stride(from: UInt64(0), to: 64, by: 7) {
+        var shift: UInt64 = 0
+        while shift < 64 {
             let next = try byte()
             let part = UInt64(next & 0x7f)
             guard shift < 63 || part <= 1 else { break }
-            value |= part << shift
+            value |= part &<< shift
             if next < 0x80 { return value }
+            shift += 7
         }
         throw RowError(reason: "integer exceeds 64 bits", offset: offset)
     }

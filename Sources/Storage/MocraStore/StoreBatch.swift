@@ -196,16 +196,17 @@ package struct StoreBatch: Sendable {
         guard let keyBytes = UInt32(exactly: prefixBytes + key.byteCount),
             let valueBytes = UInt32(exactly: value.byteCount + (kind == .deleteRange ? prefixBytes : 0))
         else { preconditionFailure("keys and values must be under 4 GiB") }
-        // Append the header in one call. Byte by byte, it costs more than the key and value together.
         let first = UInt64(kind.rawValue) | UInt64(table.index) << 8 | UInt64(prefixBytes) << 16
-        let header = (first | UInt64(keyBytes) << 32, valueBytes)
-        unsafe withUnsafeBytes(of: header) { header in
-            unsafe bytes.append(contentsOf: header.prefix(Self.headerBytes))
+        let header: [2 of UInt64] = [first | UInt64(keyBytes) << 32, UInt64(valueBytes)]
+        let number: [1 of UInt64] = [keyPrefix?.number.bigEndian ?? 0]
+        let prefix = unsafe number.span.bytes.extracting(last: prefixBytes)
+        bytes.append(addingCapacity: Self.headerBytes + Int(keyBytes) + Int(valueBytes)) { output in
+            unsafe output.append(bytes: header.span.bytes.extracting(first: Self.headerBytes))
+            if prefixBytes > 0 { output.append(bytes: prefix) }
+            output.append(bytes: key)
+            if kind == .deleteRange { output.append(bytes: prefix) }
+            output.append(bytes: value)
         }
-        keyPrefix?.append(to: &bytes)
-        unsafe key.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
-        if kind == .deleteRange { keyPrefix?.append(to: &bytes) }
-        unsafe value.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
         changedTables |= table.mask
         count += 1
     }
