@@ -210,7 +210,10 @@ struct DomainsCommand: ParsableCommand {
             (query.domain, query.isDeferred) = (
                 try domain.map { String(try name($0).dropFirst(2)) }, deferred
             )
-            try await crawl.forEachURL(run: runID, query) { json ? try printJSON($0) : print($0.url) }
+            try await crawl.forEachPage(run: runID, query) { urls in
+                guard !json else { return try urls.forEach(printJSON) }
+                if !urls.isEmpty { print(urls.map(\.url).joined(separator: "\n")) }
+            }
         }
     }
 }

@@ -57,13 +57,15 @@ struct SteeredCrawl: ParsableArguments {
             })
     }
 
-    func forEachURL(run: String?, _ query: QueueQuery, _ visit: (WaitingURL) throws -> Void) async throws {
+    func forEachPage(run: String?, _ query: QueueQuery, _ visit: ([WaitingURL]) throws -> Void) async throws {
         guard isNode else {
             try refuse(run)
             return try await crawl.open { stored in
                 var query = query
+                // Each page begins with a read of the index of hosts.
+                query.limit = 20_000
                 while case let urls = try stored.queue.urls(query), let last = urls.last {
-                    try urls.forEach(visit)
+                    try visit(urls)
                     _ = query.resume(after: last.position)
                 }
                 guard try stored.queue.hasLinksInTransit() else { return }
@@ -77,7 +79,7 @@ struct SteeredCrawl: ParsableArguments {
         parameters["domain"] = query.domain
         repeat {
             let page: Page = try await get(path, parameters)
-            try page.urls.forEach(visit)
+            try visit(page.urls)
             guard page.unavailable == nil else {
                 throw ExitError(ExitError.failed, "the export is incomplete")
             }

@@ -217,6 +217,22 @@ extension FrontierRow {
         try reader.finish()
     }
 
+    /// What listings show of a row. Only a URL that may have credentials is parsed, to remove them.
+    static func summary(of bytes: RawSpan) throws(RowError) -> (url: String, depth: Int, priority: Int) {
+        var reader = RowReader(bytes)
+        guard try reader.byte() == format else {
+            throw RowError(reason: "a frontier row of an unknown format", offset: 0)
+        }
+        for _ in 0..<2 { _ = try reader.number() }
+        let depth = try reader.count()
+        let priority = Int(try reader.signed())
+        _ = try reader.number()
+        var again = reader
+        let text = try reader.text()
+        guard text.utf8.contains(UInt8(ascii: "@")) else { return (text, depth, priority) }
+        return (try url(&again).withoutCredentials.href, depth, priority)
+    }
+
     /// Where a row with a fingerprint has its URL: the start of the field, and the text within it.
     static func urlField(in bytes: RawSpan) throws(RowError) -> (start: Int, text: Range<Int>) {
         var reader = RowReader(bytes)

@@ -116,6 +116,7 @@ struct FrontierSegment {
         let template = try reader.part(try reader.count())
         var row = RowWriter()
         var previous = -1
+        var known: (url: (start: Int, text: Range<Int>), namespace: UInt64)?
         while !reader.isAtEnd {
             let member = try Member(&reader, after: &previous)
             guard member.index >= first else { continue }
@@ -123,7 +124,8 @@ struct FrontierSegment {
                 guard try visit(member.index, value.extracting(member.rest)) else { return false }
                 continue
             }
-            let url = try FrontierRow.urlField(in: template)
+            let (url, namespace) = try known ?? Self.read(template: template)
+            known = (url, namespace)
             guard shared <= url.text.count else {
                 throw RowError(reason: "a URL prefix out of range", offset: member.rest.lowerBound)
             }
@@ -134,9 +136,6 @@ struct FrontierSegment {
             row.append(template.extracting(url.text).extracting(first: shared))
             row.append(value.extracting(member.rest))
             if member.isDerived {
-                let namespace =
-                    try FrontierRow.Head(template).identity.high
-                    ^ fingerprint(of: template.extracting(url.text)).high
                 let own = unsafe row.bytes.withUnsafeBufferPointer {
                     unsafe URLFingerprint($0.span.extracting(droppingFirst: start))
                 }
@@ -190,8 +189,14 @@ struct FrontierSegment {
         writer.append(row)
     }
 
-    private static func fingerprint(of url: RawSpan) -> URLFingerprint {
-        unsafe url.withUnsafeBytes { unsafe URLFingerprint($0.bindMemory(to: UInt8.self).span) }
+    private static func read(template: RawSpan) throws(RowError)
+        -> (url: (start: Int, text: Range<Int>), namespace: UInt64)
+    {
+        let url = try FrontierRow.urlField(in: template)
+        let fingerprint = unsafe template.extracting(url.text).withUnsafeBytes {
+            unsafe URLFingerprint($0.bindMemory(to: UInt8.self).span)
+        }
+        return (url, try FrontierRow.Head(template).identity.high ^ fingerprint.high)
     }
 
     private struct Member {

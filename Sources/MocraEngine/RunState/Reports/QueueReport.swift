@@ -55,7 +55,9 @@ package struct QueueReport: Sendable {
             if found.count >= query.limit, let last = found.last { _ = next.resume(after: last.position) }
             found += try urlsOfSmallHosts(query, hosts.lowerBound...(next.after?.host ?? hosts.upperBound))
         }
-        return Array(found.sorted { $0.position < $1.position }.prefix(query.limit))
+        found.sort { $0.position < $1.position }
+        found.removeLast(max(0, found.count - query.limit))
+        return found
     }
 
     /// Whether the run has stored links that are not in the queue yet, and that `urls` therefore lacks.
@@ -77,17 +79,20 @@ package struct QueueReport: Sendable {
             for index in small.links.indices {
                 let key = small.frontierKey(at: index)
                 if let after = query.after, key <= after { continue }
-                found.append(Self.url(try small.row(at: index), at: key, as: nil))
+                let row = small.rowBytes(at: index)
+                unsafe found.append(try Self.url(row.span.bytes, at: key, as: nil))
             }
             return found.count < query.limit
         }
         return found
     }
 
-    private static func url(_ row: FrontierRow, at key: FrontierKey, as reason: SkipReason?) -> WaitingURL {
-        WaitingURL(
-            url: row.request.url.withoutCredentials.href, depth: row.depth, priority: row.priority,
-            reason: reason?.rawValue, position: text(of: key))
+    private static func url(_ row: RawSpan, at key: FrontierKey, as reason: SkipReason?) throws(RowError)
+        -> WaitingURL
+    {
+        let (url, depth, priority) = try FrontierRow.summary(of: row)
+        return WaitingURL(
+            url: url, depth: depth, priority: priority, reason: reason?.rawValue, position: text(of: key))
     }
 
     /// Reads the queue of only the held hosts, or only the others.
@@ -100,7 +105,9 @@ package struct QueueReport: Sendable {
             let page = try HostQueue.stored(range, in: frontier.store)
             for (host, queue) in page.rows
             where (queue.hold != nil) == query.isDeferred && query.covers(queue.name[...]) {
-                found += try urls(query, nil, host...host, as: queue.hold?.skip)
+                var remaining = query
+                remaining.limit -= found.count
+                found += try urls(remaining, nil, host...host, as: queue.hold?.skip)
                 guard found.count < query.limit else { return found }
             }
             rest = page.rest
@@ -115,15 +122,14 @@ package struct QueueReport: Sendable {
         throws(StoreError) -> [WaitingURL]
     {
         var found: [WaitingURL] = []
-        var otherHost: UInt64?
+        var last: (host: UInt64, isCovered: Bool)?
         try scan(source, hosts, from: query.after) { key, value throws(RowError) in
-            guard key != query.after, key.host != otherHost else { return true }
-            let row = try FrontierRow(value)
-            guard query.covers(row.request.url.host) else {
-                otherHost = key.host
-                return true
+            guard key != query.after else { return true }
+            if query.domain != nil, last?.host != key.host {
+                last = (key.host, query.covers(try FrontierRow(value).request.url.host))
             }
-            found.append(Self.url(row, at: key, as: reason))
+            guard last?.isCovered != false else { return true }
+            found.append(try Self.url(value, at: key, as: reason))
             return found.count < query.limit
         }
         return found
@@ -181,7 +187,17 @@ package struct QueueReport: Sendable {
     }
 
     private static func text(of key: FrontierKey) -> String {
-        [key.host, UInt64(key.order) << 32 | UInt64(key.depth), key.sequence].map(\.hexadecimal).joined(
-            separator: "-")
+        let words: [3 of UInt64] = [key.host, UInt64(key.order) << 32 | UInt64(key.depth), key.sequence]
+        return unsafe String(unsafeUninitializedCapacity: 51) { text in
+            for index in words.indices {
+                for place in 0..<16 {
+                    let digit = UInt8(truncatingIfNeeded: words[index] &>> UInt64(60 - 4 * place)) & 15
+                    unsafe text[17 * index + place] =
+                        digit < 10 ? UInt8(ascii: "0") &+ digit : UInt8(ascii: "a") &+ digit &- 10
+                }
+                unsafe text[17 * index + 16] = UInt8(ascii: "-")
+            }
+            return 50
+        }
     }
 }
