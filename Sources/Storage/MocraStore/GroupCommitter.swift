@@ -5,7 +5,7 @@ import Synchronization
 /// serves all who wait for it.
 package final class GroupCommitter: Sendable {
     enum Work: Sendable {
-        case submission(StoreWriter.Apply, StoreWriter.Then)
+        case submission(StoreWriter.Apply, StoreWriter.Then, StoreWriter.Series?)
         case body(@Sendable () -> Void)
         /// Refuses the client's later submissions.
         case leave(@Sendable () -> Void)
@@ -122,7 +122,7 @@ package final class GroupCommitter: Sendable {
         rounds.jobs = []
         for job in late {
             switch job.work {
-            case .submission(_, let then): then(.closed(path: path))
+            case .submission(_, let then, _): then(.closed(path: path))
             case .body(let body), .leave(let body), .end(let body): body()
             }
         }
@@ -159,11 +159,21 @@ final class CommitClient: @unchecked Sendable {
 ///
 /// Guard of `@unchecked Sendable`: used on the committer's thread only.
 private final class CommitRounds: @unchecked Sendable {
+    private typealias Series = StoreWriter.Series
+
     private struct Outcome {
         let client: CommitClient
         let then: StoreWriter.Then
         /// The submission's own error. Nil: it shares the fate of the batch.
         var error: StoreError?
+    }
+
+    /// The last submissions in the batch, whose series is not finished.
+    private struct OpenSeries {
+        let series: StoreWriter.Series
+        let client: CommitClient
+        let start: StoreBatch.Mark
+        let firstOutcome: Int
     }
 
     /// The longest spin for new jobs. It is about what a wake-up costs both threads together.
@@ -180,6 +190,7 @@ private final class CommitRounds: @unchecked Sendable {
     private var deferred: [GroupCommitter.Job] = []
     private var batch = StoreBatch()
     private var outcomes: [Outcome] = []
+    private var open: OpenSeries?
     private var failure: StoreError?
     private var hasUnsyncedWrites = false
 
@@ -194,7 +205,7 @@ private final class CommitRounds: @unchecked Sendable {
     func run(takeMore: () -> Bool) -> (@Sendable () -> Void)? {
         if let ended = runJobs() { return ended }
         while true {
-            while deferred.isEmpty, !batch.isEmpty, takeMore() {
+            while deferred.isEmpty, !batch.isEmpty || open != nil, takeMore() {
                 if let ended = runJobs() { return ended }
             }
             write()
@@ -211,7 +222,8 @@ private final class CommitRounds: @unchecked Sendable {
         for index in jobs.indices {
             let client = jobs[index].client
             switch jobs[index].work {
-            case .submission(let apply, let then) where !client.isDeferred: add(apply, then, from: client)
+            case .submission(let apply, let then, let series) where !client.isDeferred:
+                add(apply, then, in: series, from: client)
             case .body(let body) where !client.isDeferred && client.pendingCount == 0: body()
             case .leave(let left) where !client.isDeferred && client.pendingCount == 0:
                 client.hasLeft = true
@@ -231,28 +243,46 @@ private final class CommitRounds: @unchecked Sendable {
     }
 
     private func add(
-        _ apply: StoreWriter.Apply, _ then: @escaping StoreWriter.Then, from client: CommitClient
+        _ apply: StoreWriter.Apply, _ then: @escaping StoreWriter.Then, in series: StoreWriter.Series?,
+        from client: CommitClient
     ) {
+        if let open, open.series !== series || outcomes.count - open.firstOutcome == Series.lengthMax {
+            finishSeries()
+        }
         client.pendingCount += 1
         if let error = client.hasLeft ? .closed(path: store.path) : failure {
             return outcomes.append(Outcome(client: client, then: then, error: error))
         }
         if !exchange(&client.hasStoredNumber, with: true) { client.run?.putNumber(&batch) }
         let mark = batch.mark
+        if open == nil, let series {
+            open = OpenSeries(series: series, client: client, start: mark, firstOutcome: outcomes.count)
+        }
         batch.beginChanges(under: client.run?.prefix)
         do throws(StoreError) {
             try apply(&batch)
             client.run?.noteChanges(to: batch.changedTables)
             outcomes.append(Outcome(client: client, then: then))
         } catch {
-            batch.rewind(to: mark)
+            let failed = open.take()
+            batch.rewind(to: failed?.start ?? mark)
+            for index in (failed?.firstOutcome ?? outcomes.count)..<outcomes.count {
+                outcomes[index].error = error
+            }
             outcomes.append(Outcome(client: client, then: then, error: error))
         }
         if batch.byteCount >= batchBytesMax { write() }
     }
 
+    private func finishSeries() {
+        guard let open = open.take() else { return }
+        open.series.finish(&batch)
+        open.client.run?.noteChanges(to: batch.changedTables)
+    }
+
     /// Writes the batch and tells all who wait. Without changes nothing is written.
     private func write() {
+        finishSeries()
         if !batch.isEmpty { writeBatch() }
         for outcome in outcomes {
             let error = outcome.error ?? failure

@@ -13,6 +13,18 @@ package final class StoreWriter: Sendable {
     /// Receives nil, or the error that kept the changes from the disk.
     package typealias Then = @Sendable (StoreError?) -> Void
 
+    /// Submissions that all change the same rows, such as counters. Of those that follow each other in a
+    /// batch, only the last is followed by `finish`, which adds these rows. If one throws, the ones directly
+    /// before it fail with it, since their rows can no longer be told from its own.
+    package final class Series: Sendable {
+        /// Bounds what the submissions keep in memory until `finish`.
+        static let lengthMax: Int = 128
+
+        let finish: @Sendable (inout StoreBatch) -> Void
+
+        package init(finish: @escaping @Sendable (inout StoreBatch) -> Void) { self.finish = finish }
+    }
+
     private let committer: GroupCommitter
     private let client: CommitClient
     private let ownsCommitter: Bool
@@ -49,14 +61,14 @@ package final class StoreWriter: Sendable {
     /// After a failed write, all submissions fail with the same error without being applied. Only a restart
     /// shows whether the failed batch reached the disk. After `stop` the error is `.closed`, and `then` may
     /// run on the caller's thread.
-    package func submit(_ apply: @escaping Apply, then: @escaping Then) {
-        if !push(.submission(apply, then)) { then(.closed(path: committer.path)) }
+    package func submit(in series: Series? = nil, _ apply: @escaping Apply, then: @escaping Then) {
+        if !push(.submission(apply, then, series)) { then(.closed(path: committer.path)) }
     }
 
     /// As `submit`, for changes that may wait for the next submission and share its write. If they fail, so
     /// does that submission.
     package func submitWithNext(_ changes: StoreBatch) {
-        let work = GroupCommitter.Work.submission({ $0.append(contentsOf: changes) }, { _ in })
+        let work = GroupCommitter.Work.submission({ $0.append(contentsOf: changes) }, { _ in }, nil)
         _ = committer.push(GroupCommitter.Job(client: client, work: work), isUrgent: false)
     }
 

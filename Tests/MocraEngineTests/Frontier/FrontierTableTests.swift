@@ -66,8 +66,9 @@ import Testing
                 var retried = try row(random.next() % 100, host: key.host, page: page)
                 retried.tries.starts = 1
                 model[key] = random.next() % 4 == 0 ? retried : nil
-                try table.set(key, model[key], &batch)
+                if let row = model[key] { try table.set(key, row, &batch) } else { try table.remove(key) }
             }
+            table.flushRemovals(&batch)
             guard page % 2 == 1 else { continue }
             try store.write(batch, durably: false)
             batch.removeAll()

@@ -120,6 +120,56 @@ private final class GatedStore: StoreWrapper {
         #expect(writer.statistics.failures == 1)
     }
 
+    /// Submits a put for each step while the store is held. Those with `inSeries` share one row in `meta`.
+    private func write(_ steps: [(inSeries: Bool, fails: Bool)], to store: GatedStore) async throws -> [Bool]
+    {
+        let writer = StoreWriter(store, syncMode: .fsync)
+        let finishes = Locked(0)
+        let series = StoreWriter.Series { batch in
+            finishes.update { $0 += 1 }
+            batch.put(.meta, [UInt8](number: finishes.value), [])
+        }
+        store.isHeld.store(true, ordering: .releasing)
+        writer.submit(put(0)) { _ in }
+        #expect(try await eventually { store.batches.count == 1 })
+        let written = Locked<[Bool]>([])
+        for (index, step) in steps.enumerated() {
+            let put = put(index + 1)
+            writer.submit(in: step.inSeries ? series : nil) { (batch: inout StoreBatch) throws(StoreError) in
+                try put(&batch)
+                if step.fails { throw Self.broken }
+            } then: { error in
+                written.update { $0.append(error == nil) }
+            }
+        }
+        store.isHeld.store(false, ordering: .releasing)
+        await writer.stop()
+        return written.value
+    }
+
+    @Test(arguments: [([true], 1), ([true, true, true], 1), ([true, true, false, true], 2), ([false], 0)])
+    func `a series is finished before any other change, and in its own batch`(steps: [Bool], finishes: Int)
+        async throws
+    {
+        let store = GatedStore()
+        #expect(try await write(steps.map { ($0, false) }, to: store) == steps.map { _ in true })
+        #expect(store.batches == [1, steps.count + finishes])
+    }
+
+    @Test func `a long series is finished in parts`() async throws {
+        let store = GatedStore()
+        _ = try await write(Array(repeating: (true, false), count: 300), to: store)
+        #expect(store.batches == [1, 300 + 3])
+    }
+
+    @Test func `a change that throws takes back its unfinished series, and nothing else`() async throws {
+        let store = GatedStore()
+        let steps = [(true, false), (false, false), (true, false), (true, true), (false, false)]
+        #expect(try await write(steps, to: store) == [true, true, false, false, true])
+        #expect(try store.memory.rows(.queue).map(\.key.number) == [0, 1, 2, 5])
+        #expect(try store.memory.rows(.meta).count == 1)
+    }
+
     @Test func afterAFailedStoreWriteAllLaterCommitsFail() async throws {
         let store = GatedStore()
         store.state.withLock { $0.failsFrom = 1 }

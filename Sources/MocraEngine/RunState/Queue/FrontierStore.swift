@@ -142,7 +142,7 @@ final class FrontierStore: @unchecked Sendable {
         var admission = Admission()
         guard !found.isEmpty || plain != nil else { return admission }
         try seen.trim(&batch)
-        defer { flush(&batch) }
+        defer { endAdmission(&batch) }
         var links = found.indices.map { FoundLink(found[$0], position: $0, layout) }
         admission.transfers = try outbox.route(
             &links, areKeysChecked: areKeysChecked, parentLog: parentLog, &counts, &batch)
@@ -188,7 +188,7 @@ final class FrontierStore: @unchecked Sendable {
         let link = FoundLink((candidate, refusal), layout)
         guard let key = link.seen else { preconditionFailure("a URL without an identity is no known one") }
         try absent.requirePresent(hostKey: key.host, in: store.path)
-        defer { flush(&batch) }
+        defer { endAdmission(&batch) }
         try smallHosts.expand(link.host, &batch)
         if case .queued? = try seen.lookUp(key, wanted: .queued).row?.fate { return false }
         try admitNew(link, parentLog: 0, &batch, &admission)
@@ -211,9 +211,9 @@ final class FrontierStore: @unchecked Sendable {
         return key
     }
 
-    private func flush(_ batch: inout StoreBatch) {
+    private func endAdmission(_ batch: inout StoreBatch) {
         table.flush(&batch)
-        seen.flush(&batch)
+        seen.endLookups(&batch)
     }
 
     /// The fates that a link may change. For the others, it is a duplicate.
@@ -386,7 +386,7 @@ final class FrontierStore: @unchecked Sendable {
         _ request: Request, at place: StoredPlace, identity: URLFingerprint?, depth: Int,
         _ settlement: Settlement, log: UInt64, _ batch: inout StoreBatch
     ) throws(StoreError) {
-        try remove(at: place, &batch)
+        try remove(at: place)
         counts.ledger.queued -= 1
         let fate: SeenRow.Fate
         switch settlement {
@@ -407,8 +407,8 @@ final class FrontierStore: @unchecked Sendable {
     }
 
     /// Deletes a URL's row in the queue. The caller counts it.
-    func remove(at place: StoredPlace, _ batch: inout StoreBatch) throws(StoreError) {
-        try table.set(place.key, nil, &batch)
+    func remove(at place: StoredPlace) throws(StoreError) {
+        try table.remove(place.key)
         try index?.removeURL(of: place.key.host)
         crawlLog.settled(place)
     }
@@ -459,11 +459,14 @@ final class FrontierStore: @unchecked Sendable {
     /// Counts a page's final response.
     func count(page record: FetchRecord) { counts.counters.count(record) }
 
-    /// Adds what lanes counted, and writes the counters and the seen set's changes. Last in every change.
+    /// `add` and `flush`. Last in every change.
     func count(_ delta: RunCounters, _ batch: inout StoreBatch) {
-        seen.flush(&batch)
-        counts.seenEntries += seen.takeEntryCount()
-        index?.flush(sequence: counts.frontierSequence, &batch)
+        add(delta, &batch)
+        flush(&batch)
+    }
+
+    /// Adds what lanes counted.
+    func add(_ delta: RunCounters, _ batch: inout StoreBatch) {
         if let merge = merge.take() { batch.append(contentsOf: merge) }
         var delta = delta
         if !delta.warnings.isEmpty {
@@ -478,6 +481,15 @@ final class FrontierStore: @unchecked Sendable {
         }
         if !delta.rules.isEmpty { delta.rules = RuleCounts() }
         counts.counters = counts.counters + delta
+    }
+
+    /// Writes the rows that consecutive changes share: the counters, the hosts' logs and index, and the
+    /// segments that have lost URLs.
+    func flush(_ batch: inout StoreBatch) {
+        table.flushRemovals(&batch)
+        seen.flush(&batch)
+        counts.seenEntries += seen.takeEntryCount()
+        index?.flush(sequence: counts.frontierSequence, &batch)
         row.removeAll()
         counts.write(to: &row)
         batch.put(.meta, countsKey, row.bytes)

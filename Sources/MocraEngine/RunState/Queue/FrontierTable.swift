@@ -45,6 +45,8 @@ package struct FrontierTable {
     /// Caches the segments whose URLs are being settled: a host's consecutive pages change the same one.
     private var settling: [FrontierKey: [UInt8]] = [:]
     private var settlingBytes: Int = 0
+    /// The values that wait for `flushRemovals`. Empty: deleted.
+    private var changed: [FrontierKey: [UInt8]] = [:]
     private var scratch: RowWriter = RowWriter()
     private var generation: UInt64 = 0
 
@@ -155,24 +157,40 @@ package struct FrontierTable {
 
     /// Sets the row of a URL under a key that `add` gave out, or removes it if `row` is nil.
     mutating func set(_ key: FrontierKey, _ row: FrontierRow?, _ batch: inout StoreBatch) throws(StoreError) {
-        let bytes = row.map(Self.bytes)
-        guard layout == .sharded else { return write(key, bytes ?? [], &batch) }
+        try change(key, to: row.map(Self.bytes))
+        flushRemovals(&batch)
+    }
+
+    /// Removes a URL. Its segment reaches the batch with `flushRemovals`, once for all URLs that it has lost.
+    mutating func remove(_ key: FrontierKey) throws(StoreError) { try change(key, to: nil) }
+
+    mutating func flushRemovals(_ batch: inout StoreBatch) {
+        guard !changed.isEmpty else { return }
+        // Segments of hosts whose visits have ended are never removed, so the cache is cleared when full.
+        if settlingBytes > Self.settlingBytesMax { (settling, settlingBytes) = ([:], 0) }
+        for (rowKey, value) in changed {
+            write(rowKey, value, &batch)
+            guard layout == .sharded else { continue }
+            let old =
+                value.isEmpty
+                ? settling.removeValue(forKey: rowKey) : settling.updateValue(value, forKey: rowKey)
+            settlingBytes += value.count - (old?.count ?? 0)
+        }
+        changed.removeAll(keepingCapacity: changed.capacity < 256)
+    }
+
+    private mutating func change(_ key: FrontierKey, to row: [UInt8]?) throws(StoreError) {
+        guard layout == .sharded else {
+            changed[key] = row ?? []
+            return
+        }
         let (rowKey, index) = locate(key)
-        let cached = settling.removeValue(forKey: rowKey)
-        settlingBytes -= cached?.count ?? 0
-        let old = if let cached { cached } else { try value(rowKey) }
-        let new: [UInt8]
+        let old = try value(rowKey)
         do throws(RowError) {
-            new = unsafe try FrontierSegment.replacing(index, with: bytes, in: old.span.bytes)
+            changed[rowKey] = unsafe try FrontierSegment.replacing(index, with: row, in: old.span.bytes)
         } catch {
             throw corrupt(error)
         }
-        write(rowKey, new, &batch)
-        guard !new.isEmpty else { return }
-        // Segments of hosts whose visits have ended are never removed, so the cache is cleared when full.
-        if settlingBytes > Self.settlingBytesMax { (settling, settlingBytes) = ([:], 0) }
-        settling[rowKey] = new
-        settlingBytes += new.count
     }
 
     // MARK: Reading
@@ -228,6 +246,7 @@ package struct FrontierTable {
 
     private func value(_ rowKey: FrontierKey) throws(StoreError) -> [UInt8] {
         precondition(open.isEmpty, "the frontier table is read before a flush")
+        if let value = changed[rowKey] ?? settling[rowKey] { return value }
         if let range = recent[rowKey] { return Array(recentValues.bytes[range]) }
         return try store.value(.frontier, rowKey.bytes) ?? []
     }

@@ -3,7 +3,7 @@ import MocraFastPath
 
 /// The seen set of one partition: the fate of every URL that it has found.
 ///
-/// A host's `HostLog` is read once and then answers from memory, and a change appends one row to it. A log
+/// A host's `HostLog` is read once and then answers from memory, and a `flush` appends one row to it. A log
 /// that is too large for that is *sealed*: its rows stay where they are, and a `LogIndex` finds their URLs.
 /// In older layouts it *spills* into `SeenRows` instead, one row per URL. Idempotency keys belong to no host,
 /// and are always in `SeenRows`.
@@ -82,6 +82,8 @@ final class SeenTable {
     private static let rowBytes: Int = 8 << 10
     /// The most lookups that are prefetched. Their cached rows still fit into a log that is about to spill.
     private static let expectedMax: Int = 8_192
+    /// `trim` waits for a `flush`, so the hosts of consecutive changes must not pile up without one.
+    private static let touchedMax: Int = 16
     private static let hostOverheadBytes: Int = 320
     /// The cost of reading a row and of a lookup in `SeenRows`, as bytes of a log that take as long to read.
     private static let rowCostBytes: Int = 256
@@ -107,6 +109,7 @@ final class SeenTable {
     private var last: Host?
     private var touched: [Host] = []
     private var expected: [Key] = []
+    private var hasPrefetched: Bool = false
     private var logBytes: Int = 0
     /// The hosts that were loaded since the last eviction.
     private var loadedCount: Int = 0
@@ -195,7 +198,8 @@ final class SeenTable {
         return selected
     }
 
-    /// Announces a lookup. If any lookup of a host is announced before `prefetch`, all until `flush` must be.
+    /// Announces a lookup. If any lookup of a host is announced before `prefetch`, all must be, until
+    /// `endLookups`.
     func expect(_ key: Key) throws(StoreError) {
         guard !key.isIdempotencyKey else { return }
         let host = try host(key.host)
@@ -207,6 +211,7 @@ final class SeenTable {
         rows.forgetWrittenRows(batch)
         defer { expected.removeAll(keepingCapacity: expected.count <= Self.expectedMax) }
         guard !expected.isEmpty, expected.count <= Self.expectedMax else { return }
+        hasPrefetched = true
         for (key, written) in zip(expected, try rows.writtenRows(expected)) {
             let host = try host(key.host)
             host.isPrefetched = true
@@ -264,6 +269,12 @@ final class SeenTable {
     /// The log entries that `put` has added since the last call. Only the indexed layout counts them.
     func takeEntryCount() -> Int { exchange(&newEntries, with: 0) }
 
+    /// Ends the lookups that `expect` has announced.
+    func endLookups(_ batch: inout StoreBatch) {
+        // Prefetched rows are cached in the logs, which may have to spill before the next ones.
+        if hasPrefetched || touched.count > Self.touchedMax { flush(&batch) }
+    }
+
     /// Adds the new rows of the changed hosts to the batch.
     func flush(_ batch: inout StoreBatch) {
         for host in touched {
@@ -274,6 +285,7 @@ final class SeenTable {
         }
         touched.removeAll(keepingCapacity: true)
         last = nil
+        hasPrefetched = false
         rows.flush(&batch)
     }
 

@@ -96,7 +96,7 @@ final class DurableRun: Sendable {
     @inline(never)
     func complete(_ page: PageCommit) -> CommitEnd<Void> {
         let (owner, end) = (owner(of: page.candidate), CommitEnd<Void>())
-        partitions.submit(to: owner) { frontier, batch throws(StoreError) in
+        partitions.submit(to: owner, isPage: true) { frontier, batch throws(StoreError) in
             try page.apply(to: frontier, &batch)
         } then: { [self] result in
             guard case .success = result else { return end.tell(result) }
@@ -114,7 +114,7 @@ final class DurableRun: Sendable {
     func settle(_ page: PageCommit) {
         // A drain waits for it, since it may complete the run.
         coordinator.began()
-        partitions.write(to: owner(of: page.candidate)) { frontier, batch throws(StoreError) in
+        partitions.write(to: owner(of: page.candidate), isPage: true) { frontier, batch throws(StoreError) in
             try page.applyEnd(to: frontier, &batch)
         } then: { [self] in
             written(page)

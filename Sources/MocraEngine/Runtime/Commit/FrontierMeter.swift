@@ -65,6 +65,7 @@ package final class FrontierMeter: @unchecked Sendable {
     /// Deduplicates URLs as the store thread does, but writes nothing. Returns how many were new.
     package func decide(_ found: Found) throws(StoreError) -> Int {
         let admission = try frontier.admit(found.candidates, parentLog: 1, &decisions)
+        frontier.flush(&decisions)
         decisions.removeAll()
         return admission.newCount
     }

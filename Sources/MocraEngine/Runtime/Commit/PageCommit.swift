@@ -64,6 +64,7 @@ final class PageCommit: @unchecked Sendable {
         (self.settlement, self.record) = (settlement, record)
     }
 
+    /// `FrontierStore.flush` must follow in the same batch.
     func apply(to frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError) {
         let log = try settle(in: frontier, &batch)
         admission = try frontier.admit(
@@ -78,14 +79,14 @@ final class PageCommit: @unchecked Sendable {
         try frontier.accept(steps, parentLog: log, &batch, &admission)
         if !effects.items.isEmpty { emitted = (frontier.putItems(effects.items, &batch), effects.items) }
         if let own = effects.records { records = (frontier.putRecords(own, &batch), own) }
-        frontier.count(delta, &batch)
+        frontier.add(delta, &batch)
     }
 
     /// As `apply`, for a page that led to nothing.
     func applyEnd(to frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError) {
         _ = try settle(in: frontier, &batch)
         if let own = effects.records { records = (frontier.putRecords(own, &batch), own) }
-        frontier.count(delta, &batch)
+        frontier.add(delta, &batch)
     }
 
     /// Ends the page. Returns the number of its log row, or of its last one if this end has none.

@@ -98,7 +98,7 @@ struct Requeues: Sendable {
         guard let place = candidate.payload.place else { preconditionFailure("a request without a place") }
         let row = durable.frontier.modules.row(of: candidate)
         durable.submit(to: durable.owner(of: candidate)) { frontier, batch, transaction throws(StoreError) in
-            try frontier.remove(at: place, &batch)
+            try frontier.remove(at: place)
             transaction.queued(row, at: try frontier.enqueue(row, &batch), frontier.modules)
         }
     }

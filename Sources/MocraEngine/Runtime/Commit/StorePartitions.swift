@@ -6,6 +6,14 @@ import Synchronization
 struct StorePartition: Sendable {
     let writer: StoreWriter
     let frontier: FrontierStore
+    /// The commits of pages, which leave the partition's `flush` to the last of them.
+    let pages: StoreWriter.Series
+
+    init(writer: StoreWriter, frontier: FrontierStore) {
+        self.writer = writer
+        self.frontier = frontier
+        pages = StoreWriter.Series { frontier.flush(&$0) }
+    }
 }
 
 /// Runs changes on a run's partitions, and carries transfers between them.
@@ -92,14 +100,16 @@ final class StorePartitions: Sendable {
     /// Commits a change. `then` gets its result, or the error that kept it from the disk.
     ///
     /// The URLs that it queues are outstanding before `then`, and those that it ends until after `then`.
+    ///
+    /// - Parameter isPage: Whether the change leaves `FrontierStore.flush` to its series.
     func submit<Value: Sendable>(
-        to index: Int, _ change: @escaping Change<Value>,
+        to index: Int, isPage: Bool = false, _ change: @escaping Change<Value>,
         then: @escaping @Sendable (Result<Value, StoreError>) -> Void
     ) {
         let frontier = all[index].frontier
         let applied = Box<(value: Value, growth: Int, stored: StoredURLs)>()
         whenOpen { [self] in
-            all[index].writer.submit { batch throws(StoreError) in
+            all[index].writer.submit(in: isPage ? all[index].pages : nil) { batch throws(StoreError) in
                 let before = frontier.fetchableCount
                 let value = try self.apply(change, frontier, &batch)
                 let stored = exchange(&frontier.unannounced, with: StoredURLs())
@@ -124,9 +134,10 @@ final class StorePartitions: Sendable {
 
     /// As `submit`, where an error ends the run.
     func write<Value: Sendable>(
-        to index: Int, _ change: @escaping Change<Value>, then: @escaping @Sendable (Value) -> Void = { _ in }
+        to index: Int, isPage: Bool = false, _ change: @escaping Change<Value>,
+        then: @escaping @Sendable (Value) -> Void = { _ in }
     ) {
-        submit(to: index, change) { [coordinator] result in
+        submit(to: index, isPage: isPage, change) { [coordinator] result in
             switch result {
             case .success(let value): then(value)
             case .failure(let error): coordinator.end(.failed(.store(error)))
