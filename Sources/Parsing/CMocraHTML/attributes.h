@@ -2,6 +2,8 @@
 #ifndef MOCRA_ATTRIBUTES_H
 #define MOCRA_ATTRIBUTES_H
 
+#include <string.h>
+
 #include "bytes.h"
 #include "mocra_html_tokenizer.h"
 
@@ -11,8 +13,8 @@ static inline uint32_t skip_spaces(const uint8_t *data, uint32_t at, uint32_t en
 }
 
 // Sections 13.2.5.32 to 40. False at the tag's ">" or at the end of the bytes, where `at` then is.
-static inline bool next_attribute(const uint8_t *data, uint32_t *place, uint32_t end,
-                                  mocra_html_attribute *out, bool *closes_itself) {
+MOCRA_INLINE bool next_attribute(const uint8_t *data, uint32_t *place, uint32_t end,
+                                 mocra_html_attribute *out, bool *closes_itself) {
     uint32_t at = *place;
     for (;; at++) {
         at = skip_spaces(data, at, end);
@@ -39,6 +41,44 @@ static inline bool next_attribute(const uint8_t *data, uint32_t *place, uint32_t
     }
     *place = at;
     return true;
+}
+
+// Like `find_byte`, but also fast near `end`, where it loads the bytes before `at` too.
+MOCRA_INLINE uint32_t find_quote(const uint8_t *data, size_t at, size_t end) {
+#if defined(__SSE2__)
+    const __m128i quote = _mm_set1_epi8('"');
+    for (; at + 16 <= end; at += 16) {
+        uint32_t bits = (uint32_t)_mm_movemask_epi8(_mm_cmpeq_epi8(load_16(data + at), quote));
+        if (bits != 0) return (uint32_t)at + (uint32_t)__builtin_ctz(bits);
+    }
+    if (end >= 16) {
+        uint32_t bits = (uint32_t)_mm_movemask_epi8(_mm_cmpeq_epi8(load_16(data + end - 16), quote));
+        return (uint32_t)at + (uint32_t)__builtin_ctz((bits | 1 << 16) >> (at + 16 - end));
+    }
+#endif
+    return find_byte(data, (uint32_t)at, (uint32_t)end, '"');
+}
+
+// A shortcut for the usual form: one space, then name="value". False for any other, with `place` unchanged.
+MOCRA_INLINE bool next_plain_attribute(const uint8_t *data, uint32_t *place, uint32_t end,
+                                       mocra_html_attribute *out) {
+    uint32_t start = *place + 1, at;
+    if (end - *place < 8 || data[*place] != ' ' || !is(data[start], LETTER)) return false;
+    if (memcmp(data + *place, " class=\"", 8) == 0) {
+        at = start + 5;
+    } else {
+        at = find_end(data, start + 1, end, ENDS_ATTRIBUTE_NAME);
+        if (end - at < 2 || data[at] != '=' || data[at + 1] != '"') return false;
+    }
+    uint32_t quote = find_quote(data, at + 2, end);
+    *out = (mocra_html_attribute){{start, at}, {at + 2, quote}};
+    *place = quote < end ? quote + 1 : end;
+    return true;
+}
+
+// Whether a quote after this byte may begin a value.
+static inline bool may_precede_value(uint8_t byte) {
+    return byte <= ' ' || byte == '=';
 }
 
 #endif

@@ -44,17 +44,39 @@ MOCRA_VECTOR static inline uint64_t within(block bytes, char first, char last) {
                    _mm256_cmpgt_epi8(limit, _mm256_add_epi8(bytes.high, offset)));
 }
 
-MOCRA_VECTOR static inline block with_case_bit(block bytes) {
-    __m256i case_bit = _mm256_set1_epi8(0x20);
-    return (block){_mm256_or_si256(bytes.low, case_bit), _mm256_or_si256(bytes.high, case_bit)};
+// Whether all bytes are ASCII and none is NUL.
+MOCRA_VECTOR static inline bool is_plain_ascii(block bytes) {
+    __m256i least = _mm256_min_epi8(bytes.low, bytes.high);
+    return _mm256_movemask_epi8(_mm256_cmpgt_epi8(least, _mm256_setzero_si256())) == -1;
 }
 
-MOCRA_VECTOR static inline bool has_word(const uint32_t words[BLOCK_BYTES / 4], uint32_t word) {
-    block known = load((const uint8_t *)words);
-    __m256i wanted = _mm256_set1_epi32((int)word);
-    __m256i found =
-        _mm256_or_si256(_mm256_cmpeq_epi32(known.low, wanted), _mm256_cmpeq_epi32(known.high, wanted));
-    return !_mm256_testz_si256(found, found);
+// The functions below give a byte for each byte, which costs less than a bit.
+
+MOCRA_VECTOR static inline block both(block one, block other) {
+    return (block){_mm256_and_si256(one.low, other.low), _mm256_and_si256(one.high, other.high)};
+}
+
+// All bits for the bytes that equal `wanted`, and none for the others.
+MOCRA_VECTOR static inline block matches(block bytes, char wanted) {
+    __m256i all = _mm256_set1_epi8(wanted);
+    return (block){_mm256_cmpeq_epi8(bytes.low, all), _mm256_cmpeq_epi8(bytes.high, all)};
+}
+
+// Replaces the bytes below `least`, and those beyond ASCII, with it.
+MOCRA_VECTOR static inline block at_least(block bytes, char least) {
+    __m256i all = _mm256_set1_epi8(least);
+    return (block){_mm256_max_epi8(bytes.low, all), _mm256_max_epi8(bytes.high, all)};
+}
+
+// The entry for each byte's low four bits. A byte beyond ASCII may get 0 instead.
+MOCRA_VECTOR static inline block look_up(block bytes, const uint8_t table[16]) {
+    __m256i entries = _mm256_broadcastsi128_si256(_mm_loadu_si128((const __m128i *)table));
+    return (block){_mm256_shuffle_epi8(entries, bytes.low), _mm256_shuffle_epi8(entries, bytes.high)};
+}
+
+MOCRA_VECTOR static inline bool is_zero(block bytes) {
+    __m256i any = _mm256_or_si256(bytes.low, bytes.high);
+    return _mm256_testz_si256(any, any);
 }
 
 #elif defined(MOCRA_HTML_NEON)
@@ -91,15 +113,35 @@ static inline uint64_t within(block bytes, char first, char last) {
     return bits_of(bytes);
 }
 
-static inline block with_case_bit(block bytes) {
-    for (int i = 0; i < 4; i++) bytes.val[i] |= vdupq_n_u8(0x20);
+static inline bool is_plain_ascii(block bytes) {
+    int8x16_t least = vreinterpretq_s8_u8(bytes.val[0]);
+    for (int i = 1; i < 4; i++) least = vminq_s8(least, vreinterpretq_s8_u8(bytes.val[i]));
+    return vminvq_s8(least) > 0;
+}
+
+static inline block both(block one, block other) {
+    for (int i = 0; i < 4; i++) one.val[i] &= other.val[i];
+    return one;
+}
+
+static inline block matches(block bytes, char wanted) {
+    for (int i = 0; i < 4; i++) bytes.val[i] = vceqq_u8(bytes.val[i], vdupq_n_u8(wanted));
     return bytes;
 }
 
-static inline bool has_word(const uint32_t words[BLOCK_BYTES / 4], uint32_t word) {
-    uint32x4_t found = vdupq_n_u32(0);
-    for (int i = 0; i < 4; i++) found |= vceqq_u32(vld1q_u32(words + 4 * i), vdupq_n_u32(word));
-    return vmaxvq_u32(found) != 0;
+static inline block at_least(block bytes, char least) {
+    for (int i = 0; i < 4; i++)
+        bytes.val[i] = vreinterpretq_u8_s8(vmaxq_s8(vreinterpretq_s8_u8(bytes.val[i]), vdupq_n_s8(least)));
+    return bytes;
+}
+
+static inline block look_up(block bytes, const uint8_t table[16]) {
+    for (int i = 0; i < 4; i++) bytes.val[i] = vqtbl1q_u8(vld1q_u8(table), bytes.val[i] & vdupq_n_u8(15));
+    return bytes;
+}
+
+static inline bool is_zero(block bytes) {
+    return vmaxvq_u8(bytes.val[0] | bytes.val[1] | bytes.val[2] | bytes.val[3]) == 0;
 }
 
 #endif

@@ -395,7 +395,7 @@ static bool end(builder *builder, mocra_html_token *token, mocra_html_element el
 bool builder_in_body(builder *builder, mocra_html_token *token, mocra_html_element element) {
     switch (token->kind) {
     case MOCRA_HTML_TEXT:
-        if (builder->formatting_count > 0) builder_reopen_formatting(builder);
+        builder_reopen_formatting(builder);
         builder_insert_text(builder, token);
         if (builder->allows_frameset) {
             mocra_html_token rest = *token, spaces;
@@ -405,14 +405,11 @@ bool builder_in_body(builder *builder, mocra_html_token *token, mocra_html_eleme
     case MOCRA_HTML_START_TAG:
         // The most frequent element has no rules of its own.
         if (element != MOCRA_HTML_SPAN) return start(builder, token, element);
-        if (builder->formatting_count > 0) builder_reopen_formatting(builder);
+        builder_reopen_formatting(builder);
         builder_insert_tag(builder, token, element);
         return false;
     case MOCRA_HTML_END_TAG:
-        if (element != MOCRA_HTML_SPAN || !builder_is_current(builder, element))
-            return end(builder, token, element);
-        builder_pop(builder);
-        return false;
+        return end(builder, token, element);
     case MOCRA_HTML_END:
         return builder->templates_count > 0 && builder_in_template(builder, token, element);
     case MOCRA_HTML_COMMENT:

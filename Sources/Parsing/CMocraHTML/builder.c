@@ -3,21 +3,9 @@
 
 #include <string.h>
 
-#include "bytes.h"
+#include "tokens.h"
 
 // The stack
-
-open_element *builder_current(builder *builder) {
-    return &builder->stack[builder->depth - 1];
-}
-
-static bool is_html(const open_element *item, mocra_html_element element) {
-    return item->start.element == element && item->start.space == MOCRA_HTML_SPACE_HTML;
-}
-
-bool builder_is_current(builder *builder, mocra_html_element element) {
-    return builder->depth > 0 && is_html(builder_current(builder), element);
-}
 
 int builder_find_open(const builder *builder, mocra_html_element element) {
     int place = (int)builder->depth - 1;
@@ -72,11 +60,6 @@ bool builder_is_place_in_scope(const builder *builder, uint32_t place) {
     return true;
 }
 
-void builder_pop(builder *builder) {
-    do builder->depth--;
-    while (builder->depth > 0 && builder_current(builder)->is_gone);
-}
-
 void builder_pop_until(builder *builder, mocra_html_element element) {
     bool is_found = false;
     while (builder->depth > 0 && !is_found) {
@@ -102,29 +85,27 @@ void builder_end_implied(builder *builder, mocra_html_element except) {
 }
 
 void builder_close_paragraph(builder *builder) {
-    if (!builder_is_in_scope(builder, MOCRA_HTML_P, BUTTON_SCOPE)) return;
+    if (builder->paragraphs == 0 || !builder_is_in_scope(builder, MOCRA_HTML_P, BUTTON_SCOPE)) return;
     builder_end_implied(builder, MOCRA_HTML_P);
     builder_pop_until(builder, MOCRA_HTML_P);
 }
 
 // Nodes
 
-void builder_find_place(builder *builder, const open_element *target, uint32_t *parent, uint32_t *sibling) {
-    *parent = target->node;
-    *sibling = 0;
-    if (!builder->fosters || target->start.space != MOCRA_HTML_SPACE_HTML ||
+insertion_place builder_foster_place(const builder *builder, const open_element *target) {
+    if (target->start.space != MOCRA_HTML_SPACE_HTML ||
         !has_trait(target->start.element, MOCRA_HTML_TABLE_PART))
-        return;
+        return (insertion_place){.parent = target->node};
     int table = builder_find_open(builder, MOCRA_HTML_TABLE);
     int template = builder_find_open(builder, MOCRA_HTML_TEMPLATE);
-    if (template > table) {
-        *parent = builder->stack[template].node;
-    } else if (table <= 0) {
-        *parent = builder->stack[0].node;
-    } else {
-        *parent = builder->stack[table - 1].node;
-        *sibling = builder->stack[table].node;
-    }
+    if (template > table) return (insertion_place){.parent = builder->stack[template].node};
+    if (table <= 0) return (insertion_place){.parent = builder->stack[0].node};
+    return (insertion_place){builder->stack[table - 1].node, builder->stack[table].node};
+}
+
+MOCRA_INLINE insertion_place place_in(const builder *builder, const open_element *target) {
+    if (__builtin_expect(builder->fosters, false)) return builder_foster_place(builder, target);
+    return (insertion_place){.parent = target->node};
 }
 
 bool builder_has_attribute(const builder *builder, mocra_html_range attributes, const char *name,
@@ -143,7 +124,7 @@ bool builder_has_attribute(const builder *builder, mocra_html_range attributes, 
     return false;
 }
 
-static integration integration_of(const builder *builder, const mocra_html_start *start) {
+MOCRA_INLINE integration integration_of(const builder *builder, const mocra_html_start *start) {
     if (start->space == MOCRA_HTML_SPACE_SVG) {
         bool has_html = start->element == MOCRA_HTML_FOREIGN_OBJECT || start->element == MOCRA_HTML_DESC ||
                         start->element == MOCRA_HTML_TITLE;
@@ -167,21 +148,26 @@ static integration integration_of(const builder *builder, const mocra_html_start
     }
 }
 
-uint32_t builder_insert(builder *builder, const mocra_html_start *start) {
+MOCRA_INLINE uint32_t insert(builder *builder, const mocra_html_start *start) {
     // At the depth limit, the new element becomes a sibling of the current one.
     if (builder->depth == DEPTH_MAX) builder_pop(builder);
-    uint32_t parent = 0;
-    uint32_t sibling = 0;
-    if (builder->depth > 0) builder_find_place(builder, builder_current(builder), &parent, &sibling);
-    uint32_t node = html_tree_add_element(builder->tree, parent, sibling, start);
-    builder->stack[builder->depth++] =
+    uint32_t depth = builder->depth;
+    insertion_place place = depth > 0 ? place_in(builder, builder_current(builder)) : (insertion_place){0};
+    uint32_t node = html_tree_add_element(builder->tree, place.parent, place.sibling, start);
+    builder->stack[depth] =
         (open_element){.start = *start, .node = node, .integration = integration_of(builder, start)};
+    builder->depth = depth + 1;
+    builder->paragraphs += start->element == MOCRA_HTML_P;
     return node;
 }
 
+uint32_t builder_insert(builder *builder, const mocra_html_start *start) {
+    return insert(builder, start);
+}
+
 void builder_insert_tag(builder *builder, const mocra_html_token *token, mocra_html_element element) {
-    builder_insert(builder, &(mocra_html_start){
-                                .element = element, .name = token->content, .attributes = token->attributes});
+    insert(builder,
+           &(mocra_html_start){.element = element, .name = token->content, .attributes = token->attributes});
 }
 
 void builder_insert_implied(builder *builder, mocra_html_element element) {
@@ -193,13 +179,14 @@ void builder_insert_empty(builder *builder, const mocra_html_token *token, mocra
     builder_pop(builder);
 }
 
-void builder_insert_text(builder *builder, const mocra_html_token *token) {
-    uint32_t parent;
-    uint32_t sibling;
-    builder_find_place(builder, builder_current(builder), &parent, &sibling);
-    if (token->content.start == token->content.end) return;
-    html_tree_add_text(builder->tree, parent, sibling, token->content, token->form, builder->follows_comment);
+MOCRA_INLINE void insert_text(builder *builder, mocra_html_range content, mocra_html_form form) {
+    insertion_place place = place_in(builder, builder_current(builder));
+    html_tree_add_text(builder->tree, place.parent, place.sibling, content, form, builder->follows_comment);
     builder->follows_comment = false;
+}
+
+void builder_insert_text(builder *builder, const mocra_html_token *token) {
+    if (token->content.start < token->content.end) insert_text(builder, token->content, token->form);
 }
 
 void builder_insert_with_text(builder *builder, const mocra_html_token *token, mocra_html_element element,
@@ -349,6 +336,50 @@ static void end_itself(builder *builder, mocra_html_token *token, mocra_html_ele
     treat(builder, token, element);
 }
 
+// The place after the current element's end tag, if that is at `at` and does no more than close it. Else 0.
+MOCRA_INLINE uint32_t after_own_end_tag(builder *builder, uint32_t at) {
+    const mocra_html_start *start = &builder_current(builder)->start;
+    const uint8_t *data = builder->tokenizer.data, *tag = data + at;
+    uint32_t length = start->name.end - start->name.start;
+    if (builder->tokenizer.length - at < sizeof("</12345678>") || tag[1] != '/' || length - 1 >= 8) return 0;
+    if (tag[2 + length] != '>' ||
+        leading_bytes(tag + 2, length) != leading_bytes(data + start->name.start, length))
+        return 0;
+    bool has_no_rule =
+        !has_trait(start->element, MOCRA_HTML_SPECIAL) ||
+        has_trait(start->element, MOCRA_HTML_BLOCK | MOCRA_HTML_HEADING | MOCRA_HTML_ENDS_IMPLIED);
+    return has_no_rule ? at + length + 3 : 0;
+}
+
+// Whether text is simply inserted, and is of no interest to the recorder.
+MOCRA_INLINE bool is_in_flow(const builder *builder, const link_recorder *recorder) {
+    return (builder->mode == builder_in_body || builder->mode == builder_in_cell) &&
+           builder->tokenizer.state == MOCRA_HTML_IN_DATA && !builder->skips_newline &&
+           !builder->allows_frameset && (recorder == NULL || recorder->ignores_text);
+}
+
+// Takes the text and the properly nested end tags up to any other token. They are two thirds of a page's
+// tokens, and need neither a look-up of their names nor the insertion modes.
+MOCRA_INLINE void take_flow(builder *builder, bool takes_end_tags) {
+    mocra_html_tokenizer *tokenizer = &builder->tokenizer;
+    while (builder_current(builder)->integration == NOT_INTEGRATED && !builder->tree->is_cut) {
+        bool is_foreign = builder_current(builder)->start.space != MOCRA_HTML_SPACE_HTML;
+        uint32_t start = tokenizer->at, at = markup_start(tokenizer, start);
+        if (at > start) {
+            tokenizer->at = at;
+            if (!is_foreign) builder_reopen_formatting(builder);
+            insert_text(builder, (mocra_html_range){start, at}, MOCRA_HTML_FORM_DATA);
+        }
+        if (is_foreign || !takes_end_tags || (at = after_own_end_tag(builder, at)) == 0) return;
+        if (has_trait(builder_current(builder)->start.element, MOCRA_HTML_FORMATTING)) {
+            if (!builder_is_last_formatting(builder)) return;
+            builder->formatting_count--;
+        }
+        builder_pop(builder);
+        tokenizer->at = at;
+    }
+}
+
 void builder_build(mocra_html_tree *tree, size_t length, bool is_xml, link_recorder *recorder) {
     builder builder;
     // Skip the large arrays. Their counts are zero, so they need no initialization.
@@ -362,11 +393,8 @@ void builder_build(mocra_html_tree *tree, size_t length, bool is_xml, link_recor
         builder.tokenizer.in_foreign_content =
             is_xml || (builder.depth > 0 && builder_current(&builder)->start.space != MOCRA_HTML_SPACE_HTML);
         token_start start = {builder.tokenizer.at, builder.tokenizer.state};
-        mocra_html_tokenizer_next(&builder.tokenizer, &token);
-        mocra_html_element element = MOCRA_HTML_OTHER;
-        if (token.kind == MOCRA_HTML_START_TAG || token.kind == MOCRA_HTML_END_TAG)
-            element = mocra_html_element_named(tree->data + token.content.start,
-                                               token.content.end - token.content.start);
+        next_token(&builder.tokenizer, &token);
+        mocra_html_element element = element_of(&builder.tokenizer, &token);
         if (recorder != NULL && !link_recorder_follow(recorder, &builder.tokenizer, start, &token, element))
             recorder = NULL;
         if (token.kind == MOCRA_HTML_COMMENT) {
@@ -376,6 +404,7 @@ void builder_build(mocra_html_tree *tree, size_t length, bool is_xml, link_recor
         treat(&builder, &token, element);
         if (is_xml && token.kind == MOCRA_HTML_START_TAG && token.closes_itself)
             end_itself(&builder, &token, element);
+        if (is_in_flow(&builder, recorder)) take_flow(&builder, recorder == NULL || recorder->is_idle);
     } while (token.kind != MOCRA_HTML_END && !tree->is_cut);
     if (recorder != NULL) recorder->out->is_complete = !tree->is_cut;
 }

@@ -62,6 +62,8 @@ struct builder {
     // A comment followed the last text node, so the next text does not continue it.
     bool follows_comment;
     uint32_t depth;
+    // The open <p> elements. Without one, a block need not search the stack for it.
+    uint32_t paragraphs;
     uint32_t formatting_count;
     uint32_t templates_count;
     open_element stack[DEPTH_MAX];
@@ -79,8 +81,24 @@ void builder_build(mocra_html_tree *tree, size_t length, bool is_xml, link_recor
 
 typedef enum scope { SCOPE, LIST_SCOPE, BUTTON_SCOPE, TABLE_SCOPE } scope;
 
-open_element *builder_current(builder *builder);
-bool builder_is_current(builder *builder, mocra_html_element element);
+static inline open_element *builder_current(builder *builder) {
+    return &builder->stack[builder->depth - 1];
+}
+
+static inline bool is_html(const open_element *item, mocra_html_element element) {
+    return item->start.element == element && item->start.space == MOCRA_HTML_SPACE_HTML;
+}
+
+static inline bool builder_is_current(builder *builder, mocra_html_element element) {
+    return builder->depth > 0 && is_html(builder_current(builder), element);
+}
+
+static inline void builder_pop(builder *builder) {
+    builder->paragraphs -= builder_current(builder)->start.element == MOCRA_HTML_P;
+    do builder->depth--;
+    while (builder->depth > 0 && builder_current(builder)->is_gone);
+}
+
 // The stack index of the innermost open HTML element of that name, or -1.
 int builder_find_open(const builder *builder, mocra_html_element element);
 bool builder_is_in_scope(const builder *builder, mocra_html_element element, scope scope);
@@ -88,7 +106,6 @@ bool builder_is_in_scope(const builder *builder, mocra_html_element element, sco
 bool builder_is_heading_in_scope(const builder *builder);
 // Whether the open element at this place of the stack is in scope.
 bool builder_is_place_in_scope(const builder *builder, uint32_t place);
-void builder_pop(builder *builder);
 // Ends elements up to the innermost one of that name.
 void builder_pop_until(builder *builder, mocra_html_element element);
 // Takes an element off the stack, wherever it is.
@@ -99,8 +116,14 @@ void builder_close_paragraph(builder *builder);
 
 // Nodes (section 13.2.6.1)
 
-// Finds the insertion point for a child of `target`, taking foster parenting into account.
-void builder_find_place(builder *builder, const open_element *target, uint32_t *parent, uint32_t *sibling);
+// The end of `parent`, or before `sibling` where that is not 0.
+typedef struct insertion_place {
+    uint32_t parent;
+    uint32_t sibling;
+} insertion_place;
+
+// The insertion point for a child of `target` when foster parenting is on.
+insertion_place builder_foster_place(const builder *builder, const open_element *target);
 uint32_t builder_insert(builder *builder, const mocra_html_start *start);
 void builder_insert_tag(builder *builder, const mocra_html_token *token, mocra_html_element element);
 void builder_insert_implied(builder *builder, mocra_html_element element);
@@ -123,7 +146,22 @@ void builder_add_marker(builder *builder);
 void builder_clear_to_marker(builder *builder);
 // Inserts an element and adds it to the list of active formatting elements.
 void builder_insert_formatting(builder *builder, const mocra_html_token *token, mocra_html_element element);
-void builder_reopen_formatting(builder *builder);
+// `builder_reopen_formatting` without its shortcut.
+void builder_reconstruct_formatting(builder *builder);
+
+// Whether the current element is the last in the list, as a properly nested formatting element is.
+static inline bool builder_is_last_formatting(builder *builder) {
+    uint32_t count = builder->formatting_count, node = builder_current(builder)->node;
+    // A marker has node 0.
+    return count > 0 && builder->formatting[count - 1].node == node && node != 0;
+}
+
+MOCRA_INLINE void builder_reopen_formatting(builder *builder) {
+    uint32_t count = builder->formatting_count;
+    if (count > 0 && !builder->formatting[count - 1].is_marker && !builder_is_last_formatting(builder))
+        builder_reconstruct_formatting(builder);
+}
+
 // Runs the adoption agency algorithm for an end tag. If it returns false, call builder_end_other.
 bool builder_end_formatting(builder *builder, const mocra_html_token *token, mocra_html_element element);
 // Removes a node from the list of active formatting elements.

@@ -8,6 +8,10 @@
 
 #if defined(__SSE2__)
 #include <emmintrin.h>
+
+static inline __m128i load_16(const uint8_t *data) {
+    return _mm_loadu_si128((const __m128i *)data);
+}
 #elif defined(__AARCH64EL__) && defined(__ARM_NEON)
 #define MOCRA_HTML_NEON 1
 #include <arm_neon.h>
@@ -17,6 +21,8 @@ static inline uint64_t nibbles_of(uint8x16_t found) {
     return vget_lane_u64(vreinterpret_u64_u8(vshrn_n_u16(vreinterpretq_u16_u8(found), 4)), 0);
 }
 #endif
+
+#define MOCRA_INLINE __attribute__((always_inline)) static inline
 
 // Byte classes. CR counts as white space, because the HTML Standard normalizes it to LF.
 enum {
@@ -47,10 +53,10 @@ static inline bool equals_lower(const uint8_t *data, const char *wanted, size_t 
 
 // The offset of the first byte of `class` from `at` on, or `end`. It uses SIMD because name lengths vary, so
 // a byte loop would often mispredict its exit branch.
-static inline uint32_t find_end(const uint8_t *data, uint32_t at, uint32_t end, uint8_t class) {
+MOCRA_INLINE uint32_t find_end(const uint8_t *data, size_t at, size_t end, uint8_t class) {
 #if defined(__SSE2__)
-    while (end - at >= 16) {
-        __m128i block = _mm_loadu_si128((const __m128i *)(data + at));
+    while (at + 16 <= end) {
+        __m128i block = load_16(data + at);
         __m128i found = _mm_cmpeq_epi8(_mm_min_epu8(block, _mm_set1_epi8(' ')), block);
         found = _mm_or_si128(found, _mm_cmpeq_epi8(block, _mm_set1_epi8('/')));
         found = _mm_or_si128(found, _mm_cmpeq_epi8(block, _mm_set1_epi8('=')));
@@ -61,41 +67,47 @@ static inline uint32_t find_end(const uint8_t *data, uint32_t at, uint32_t end, 
             continue;
         }
         at += (uint32_t)__builtin_ctz(bits);
-        if (is(data[at], class)) return at;
+        if (is(data[at], class)) return (uint32_t)at;
         at++;
     }
 #elif defined(MOCRA_HTML_NEON)
-    for (; end - at >= 16; at += 16) {
+    for (; at + 16 <= end; at += 16) {
         uint8x16_t block = vld1q_u8(data + at);
         uint8x16_t found = vcleq_u8(block, vdupq_n_u8(' ')) | vceqq_u8(block, vdupq_n_u8('/')) |
                            vceqq_u8(block, vdupq_n_u8('=')) | vceqq_u8(block, vdupq_n_u8('>'));
         for (uint64_t bits = nibbles_of(found) & 0x1111111111111111; bits != 0; bits &= bits - 1) {
-            uint32_t place = at + (uint32_t)__builtin_ctzll(bits) / 4;
+            uint32_t place = (uint32_t)at + (uint32_t)__builtin_ctzll(bits) / 4;
             if (is(data[place], class)) return place;
         }
     }
 #endif
     while (at < end && !is(data[at], class)) at++;
-    return at;
+    return (uint32_t)at;
 }
 
-// The first place of the byte from `at` on, or `end`.
-static inline uint32_t find_byte(const uint8_t *data, uint32_t at, uint32_t end, uint8_t byte) {
+// The first place of either byte from `at` on, or `end`.
+MOCRA_INLINE uint32_t find_either(const uint8_t *data, size_t at, size_t end, uint8_t one, uint8_t other) {
 #if defined(__SSE2__)
-    const __m128i wanted = _mm_set1_epi8((char)byte);
-    for (; end - at >= 16; at += 16) {
-        __m128i block = _mm_loadu_si128((const __m128i *)(data + at));
-        uint32_t bits = (uint32_t)_mm_movemask_epi8(_mm_cmpeq_epi8(block, wanted));
-        if (bits != 0) return at + (uint32_t)__builtin_ctz(bits);
+    for (; at + 16 <= end; at += 16) {
+        __m128i block = load_16(data + at);
+        __m128i found = _mm_or_si128(_mm_cmpeq_epi8(block, _mm_set1_epi8((char)one)),
+                                     _mm_cmpeq_epi8(block, _mm_set1_epi8((char)other)));
+        uint32_t bits = (uint32_t)_mm_movemask_epi8(found);
+        if (bits != 0) return (uint32_t)at + (uint32_t)__builtin_ctz(bits);
     }
 #elif defined(MOCRA_HTML_NEON)
-    for (; end - at >= 16; at += 16) {
-        uint64_t bits = nibbles_of(vceqq_u8(vld1q_u8(data + at), vdupq_n_u8(byte)));
-        if (bits != 0) return at + (uint32_t)__builtin_ctzll(bits) / 4;
+    for (; at + 16 <= end; at += 16) {
+        uint8x16_t block = vld1q_u8(data + at);
+        uint64_t bits = nibbles_of(vceqq_u8(block, vdupq_n_u8(one)) | vceqq_u8(block, vdupq_n_u8(other)));
+        if (bits != 0) return (uint32_t)at + (uint32_t)__builtin_ctzll(bits) / 4;
     }
 #endif
-    while (at < end && data[at] != byte) at++;
-    return at;
+    while (at < end && data[at] != one && data[at] != other) at++;
+    return (uint32_t)at;
+}
+
+MOCRA_INLINE uint32_t find_byte(const uint8_t *data, uint32_t at, uint32_t end, uint8_t byte) {
+    return find_either(data, at, end, byte, byte);
 }
 
 #endif

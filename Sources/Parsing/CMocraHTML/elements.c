@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "bytes.h"
-#include "words.h"
+#include "names.h"
 
 const uint16_t mocra_html_traits[MOCRA_HTML_ELEMENTS_END] = {
 #define TRAITS_ROW(NAME, TRAITS, ...) [MOCRA_HTML_##NAME] = TRAITS,
@@ -28,29 +28,24 @@ static mocra_html_element long_element(const uint8_t *name, size_t length) {
     return MOCRA_HTML_OTHER;
 }
 
-// A perfect hash into 1,024 slots. The multiplier was found by search. If a new name collides, the table
-// fails to compile.
-#define PLACE(word) ((word)*0xbba86df75009c0a9U >> 54)
-
-static const uint64_t words[MOCRA_HTML_ELEMENTS_END] = {
+const uint64_t html_element_words[MOCRA_HTML_ELEMENTS_END] = {
 #define WORD_ROW(NAME, TRAITS, ...) [MOCRA_HTML_##NAME] = WORD(__VA_ARGS__),
     MOCRA_HTML_SHORT_ELEMENTS(WORD_ROW)
 #undef WORD_ROW
 };
 
-mocra_html_element mocra_html_element_named(const uint8_t *name, size_t length) {
-    _Static_assert(MOCRA_HTML_ELEMENTS_END <= UINT8_MAX, "an element is a byte here");
-    static const uint8_t elements[1024] = {
-#define ELEMENT_ROW(NAME, TRAITS, ...) [PLACE(WORD(__VA_ARGS__))] = MOCRA_HTML_##NAME,
-        MOCRA_HTML_SHORT_ELEMENTS(ELEMENT_ROW)
+_Static_assert(MOCRA_HTML_ELEMENTS_END <= UINT8_MAX, "an element is a byte here");
+const uint8_t html_slot_elements[1024] = {
+#define ELEMENT_ROW(NAME, TRAITS, ...) [NAME_SLOT(WORD(__VA_ARGS__))] = MOCRA_HTML_##NAME,
+    MOCRA_HTML_SHORT_ELEMENTS(ELEMENT_ROW)
 #undef ELEMENT_ROW
-    };
+};
+
+mocra_html_element mocra_html_element_named(const uint8_t *name, size_t length) {
     if (length > 8) return long_element(name, length);
     // A trailing NUL would be indistinguishable from the word's padding.
     if (length == 0 || name[length - 1] == '\0') return MOCRA_HTML_OTHER;
-    uint64_t word = word_of(name, length);
-    mocra_html_element found = elements[PLACE(word)];
-    return words[found] == word ? found : MOCRA_HTML_OTHER;
+    return short_element(word_of(name, length));
 }
 
 const char *mocra_html_element_name(mocra_html_element element) {

@@ -68,7 +68,7 @@ static int place_on_stack(const builder *builder, uint32_t node) {
     return place;
 }
 
-void builder_reopen_formatting(builder *builder) {
+void builder_reconstruct_formatting(builder *builder) {
     uint32_t place = builder->formatting_count;
     while (place > 0 && !builder->formatting[place - 1].is_marker &&
            place_on_stack(builder, builder->formatting[place - 1].node) < 0)
@@ -122,13 +122,8 @@ static void adopt(builder *builder, int listed, int formatting, int block) {
         html_tree_move(tree, last, node, 0);
         last = node;
     }
-    uint32_t parent;
-    uint32_t sibling;
-    bool fostered = builder->fosters;
-    builder->fosters = true;
-    builder_find_place(builder, &stack[common], &parent, &sibling);
-    builder->fosters = fostered;
-    html_tree_move(tree, last, parent, sibling);
+    insertion_place outside = builder_foster_place(builder, &stack[common]);
+    html_tree_move(tree, last, outside.parent, outside.sibling);
 
     open_element renewed = stack[formatting];
     renewed.node = html_tree_add_element(tree, 0, 0, &renewed.start);
@@ -153,10 +148,8 @@ bool builder_end_formatting(builder *builder, const mocra_html_token *token, moc
     (void)token;
     if (builder_is_current(builder, element)) {
         uint32_t node = builder_current(builder)->node;
-        // Properly nested, it is also the last in the list, and the steps below only remove it from both.
-        uint32_t count = builder->formatting_count;
-        if (count > 0 && !builder->formatting[count - 1].is_marker &&
-            builder->formatting[count - 1].node == node && node != 0) {
+        // The steps below would only remove it from the list and the stack.
+        if (builder_is_last_formatting(builder)) {
             builder->formatting_count--;
             builder_pop(builder);
             return true;

@@ -11,7 +11,9 @@ typedef struct link_recorder {
     mocra_html_link_tokens *out;
     uint32_t capacity;
     bool is_in_title;
-    // The reader is in ordinary HTML, where only the elements with a role matter.
+    // The reader is in the data state, and outside a title.
+    bool ignores_text;
+    // It is also in ordinary HTML, where only the elements with a role matter.
     bool is_idle;
 } link_recorder;
 

@@ -27,6 +27,7 @@ void link_recorder_init(link_recorder *recorder, const uint8_t *data, size_t len
     recorder->out = out;
     recorder->capacity = 0;
     recorder->is_in_title = false;
+    recorder->ignores_text = true;
     recorder->is_idle = true;
     *out = (mocra_html_link_tokens){0};
 }
@@ -71,8 +72,8 @@ bool link_recorder_examine(link_recorder *recorder, const mocra_html_tokenizer *
         if (element == MOCRA_HTML_TITLE && !is_foreign)
             recorder->is_in_title = token->kind == MOCRA_HTML_START_TAG;
     }
-    recorder->is_idle = reader->contexts_count == 0 && reader->tokenizer.state == MOCRA_HTML_IN_DATA &&
-                        !recorder->is_in_title;
+    recorder->ignores_text = reader->tokenizer.state == MOCRA_HTML_IN_DATA && !recorder->is_in_title;
+    recorder->is_idle = recorder->ignores_text && reader->contexts_count == 0;
     return true;
 }
 

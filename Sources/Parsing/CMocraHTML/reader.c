@@ -4,18 +4,16 @@
 
 #include <string.h>
 
-#include "attributes.h"
-#include "bytes.h"
 #include "reader_state.h"
 #include "skip.h"
-#include "words.h"
+#include "tokens.h"
 
 // Attributes
 
-static int link_attribute(const uint8_t *name, size_t length) {
+MOCRA_INLINE int link_attribute(const uint8_t *name, size_t length) {
     if (length == 10 && equals_lower(name, "http-equiv", length)) return MOCRA_HTML_WITH_HTTP_EQUIV;
     if (length == 10 && equals_lower(name, "xlink:href", length)) return MOCRA_HTML_WITH_XLINK_HREF;
-    if (length < 3 || length > 7 || name[length - 1] == '\0') return -1;
+    if ((length != 3 && length != 4 && length != 7) || name[length - 1] == '\0') return -1;
     switch (word_of(name, length)) {
     case WORD('c', 'o', 'n', 't', 'e', 'n', 't'):
         return MOCRA_HTML_WITH_CONTENT;
@@ -33,24 +31,29 @@ static int link_attribute(const uint8_t *name, size_t length) {
 }
 
 // Returns where the attributes end: at the tag's ">", or at `end`.
-static uint32_t read_link_attributes(const uint8_t *data, uint32_t at, uint32_t end,
-                                     mocra_html_link_attributes *out) {
-    mocra_html_attribute found;
-    bool closes_itself;
-    out->present = 0;
-    // Most anchors begin like this.
-    if (end - at > 7 && memcmp(data + at, " href=\"", 7) == 0) {
-        uint32_t quote = find_byte(data, at + 7, end, '"');
-        out->present = 1u << MOCRA_HTML_WITH_HREF;
-        out->values[MOCRA_HTML_WITH_HREF] = (mocra_html_range){at + 7, quote};
-        at = quote < end ? quote + 1 : end;
-    }
-    while (next_attribute(data, &at, end, &found, &closes_itself)) {
+MOCRA_INLINE uint32_t read_link_attributes(const uint8_t *data, uint32_t at, uint32_t end,
+                                           mocra_html_link_attributes *out) {
+    uint32_t present = 0;
+    while (at < end && data[at] != '>') {
+        if (present == 0 && end - at > 7 && memcmp(data + at, " href=\"", 7) == 0) {
+            // The first link attribute of most anchors.
+            uint32_t quote = find_quote(data, at + 7, end);
+            present = 1u << MOCRA_HTML_WITH_HREF;
+            out->values[MOCRA_HTML_WITH_HREF] = (mocra_html_range){at + 7, quote};
+            at = quote < end ? quote + 1 : end;
+            continue;
+        }
+        mocra_html_attribute found;
+        bool closes_itself;
+        if (!next_plain_attribute(data, &at, end, &found) &&
+            !next_attribute(data, &at, end, &found, &closes_itself))
+            break;
         int which = link_attribute(data + found.name.start, found.name.end - found.name.start);
-        if (which < 0 || (out->present & 1u << which) != 0) continue;
-        out->present |= 1u << which;
+        if (which < 0 || (present & 1u << which) != 0) continue;
+        present |= 1u << which;
         out->values[which] = found.value;
     }
+    out->present = present;
     return at;
 }
 
@@ -144,11 +147,12 @@ static const uint8_t text_behind[MOCRA_HTML_ELEMENTS_END] = {
     [MOCRA_HTML_PLAINTEXT] = MOCRA_HTML_IN_PLAINTEXT,
 };
 
-static uint32_t name_hash(const mocra_html_reader *reader, const mocra_html_token *token) {
-    uint32_t hash = 0x811c9dc5u;
-    for (uint32_t at = token->content.start; at < token->content.end; at++)
-        hash = (hash ^ lower(reader->tokenizer.data[at])) * 0x01000193u;
-    return hash;
+MOCRA_INLINE uint32_t name_hash(const mocra_html_reader *reader, const mocra_html_token *token) {
+    const uint8_t *name = reader->tokenizer.data + token->content.start;
+    uint32_t length = token->content.end - token->content.start;
+    uint64_t hash = length;
+    for (; length > 8; name += 8, length -= 8) hash = (hash ^ word_of(name, 8)) * 0x9E3779B97F4A7C15;
+    return (uint32_t)((hash + word_of(name, length)) * 0x9E3779B97F4A7C15 >> 32);
 }
 
 // Whether a start tag of that name was seen in the context. Always true once the list is full.
@@ -159,7 +163,8 @@ static bool was_opened(const mocra_html_context *context, uint32_t hash) {
 }
 
 // Updates the reader for a start tag. Returns whether the element is SVG or MathML.
-static bool started(mocra_html_reader *reader, const mocra_html_token *token, mocra_html_element element) {
+MOCRA_INLINE bool started(mocra_html_reader *reader, const mocra_html_token *token,
+                          mocra_html_element element) {
     static const char *const live[] = {"shadowrootmode", NULL};
     mocra_html_context *context = current(reader);
     if (context != NULL) context->is_entered = true;
@@ -190,7 +195,8 @@ static bool started(mocra_html_reader *reader, const mocra_html_token *token, mo
     return false;
 }
 
-static void ended(mocra_html_reader *reader, const mocra_html_token *token, mocra_html_element element) {
+MOCRA_INLINE void ended(mocra_html_reader *reader, const mocra_html_token *token,
+                        mocra_html_element element) {
     mocra_html_context *context = current(reader);
     // An end tag for an element opened outside the foreign content closes that content too.
     while (context != NULL && context->is_foreign && element != context->element &&
@@ -231,23 +237,41 @@ void mocra_html_reader_next(mocra_html_reader *reader, mocra_html_token *out, mo
                             bool *is_foreign) {
     reader->tokenizer.in_foreign_content = html_reader_allows_cdata(reader);
     mocra_html_tokenizer_next(&reader->tokenizer, out);
-    *element = MOCRA_HTML_OTHER;
-    if (out->kind == MOCRA_HTML_START_TAG || out->kind == MOCRA_HTML_END_TAG) {
-        const uint8_t *name = reader->tokenizer.data + out->content.start;
-        *element = mocra_html_element_named(name, out->content.end - out->content.start);
-    }
+    *element = element_of(&reader->tokenizer, out);
     *is_foreign = html_reader_follow(reader, out, *element);
+}
+
+// Passes over text and the tags of unknown elements, which is most of a drawing.
+__attribute__((noinline)) static void skip_unknown(mocra_html_reader *reader) {
+    mocra_html_tokenizer *tokenizer = &reader->tokenizer;
+    while (reader->contexts_count > 0) {
+        uint32_t at = tokenizer->at = markup_start(tokenizer, tokenizer->at);
+        if (at == tokenizer->length) return;
+        bool is_end = tokenizer->data[at + 1] == '/';
+        if (!is(tokenizer->data[at + 1 + is_end], LETTER)) return;
+        mocra_html_range name = name_at(tokenizer, at + 1 + is_end);
+        mocra_html_token token;
+        if (element_at(tokenizer, name) != MOCRA_HTML_OTHER ||
+            !take_tag(tokenizer, name, is_end ? MOCRA_HTML_END_TAG : MOCRA_HTML_START_TAG, &token))
+            return;
+        if (is_end)
+            ended(reader, &token, MOCRA_HTML_OTHER);
+        else
+            started(reader, &token, MOCRA_HTML_OTHER);
+    }
 }
 
 bool mocra_html_reader_skip_to_anchor(mocra_html_reader *reader, mocra_html_link_attributes *out) {
     mocra_html_tokenizer *tokenizer = &reader->tokenizer;
-    // In a template or in foreign content, any tag may matter.
-    if (tokenizer->state != MOCRA_HTML_IN_DATA || reader->templates > 0 || reader->contexts_count > 0)
-        return false;
+    if (tokenizer->state != MOCRA_HTML_IN_DATA) return false;
+    if (reader->contexts_count > 0) skip_unknown(reader);
+    // In a template or in foreign content, any known element may matter.
+    if (reader->templates > 0 || reader->contexts_count > 0) return false;
     const uint8_t *data = tokenizer->data;
     uint32_t length = tokenizer->length;
     uint32_t at = tokenizer->at = mocra_html_skip_inert(data, tokenizer->at, length);
-    if (length - at < 3 || data[at] != '<' || lower(data[at + 1]) != 'a' || !is(data[at + 2], ENDS_TAG_NAME))
+    if (length - at < 3 || data[at] != '<' || (data[at + 1] | 0x20) != 'a' ||
+        !is(data[at + 2], ENDS_TAG_NAME))
         return false;
     at = read_link_attributes(data, at + 2, length, out);
     if (at == length) return false;

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "bytes.h"
+#include "blocks.h"
 #include "references.h"
 
 enum { REPLACEMENT = 0xfffd, CODE_POINT_MAX = 0x10ffff };
@@ -61,24 +61,64 @@ bool mocra_html_text_is_plain(const uint8_t *data, size_t length, mocra_html_for
     return plain_end(data, 0, length, form) == length;
 }
 
-size_t mocra_html_text_ascii_length(const uint8_t *data, size_t length) {
-    size_t at = 0;
-#if defined(__SSE2__)
+// MARK: UTF-8
+
+// The length of the character that `data` begins with; 0 if it is NUL or ill-formed (Unicode, table 3-7).
+static size_t clean_length(const uint8_t *data, size_t length) {
+    uint8_t first = data[0];
+    if (first < 0x80) return first != 0;
+    size_t count = first < 0xc2 || first > 0xf4 ? 0 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+    if (count == 0 || count > length) return 0;
+    if (data[1] < (first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80)) return 0;
+    if (data[1] > (first == 0xed ? 0x9f : first == 0xf4 ? 0x8f : 0xbf)) return 0;
+    for (size_t i = 2; i < count; i++)
+        if ((data[i] & 0xc0) != 0x80) return 0;
+    return count;
+}
+
+#if defined(MOCRA_VECTOR)
+// The length of the whole characters that a block begins with; 0 if it has NUL or an ill-formed sequence.
+MOCRA_VECTOR static inline size_t clean_block_length(block bytes) {
+    uint64_t continuations = within(bytes, '\x80', '\xbf');
+    uint64_t two_or_more = within(bytes, '\xc2', '\xf4');
+    uint64_t three_or_more = within(bytes, '\xe0', '\xf4');
+    uint64_t four = within(bytes, '\xf0', '\xf4');
+    uint64_t below_90 = within(bytes, '\x80', '\x8f'), below_a0 = within(bytes, '\x80', '\x9f');
+    uint64_t wrong = ~(within(bytes, 1, 0x7f) | continuations | two_or_more);
+    wrong |= continuations ^ (two_or_more << 1 | three_or_more << 2 | four << 3);
+    wrong |= (equal(bytes, '\xe0') << 1 & below_a0) | (equal(bytes, '\xed') << 1 & ~below_a0);
+    if (four != 0) wrong |= (equal(bytes, '\xf0') << 1 & below_90) | (equal(bytes, '\xf4') << 1 & ~below_90);
+    // The last character may be cut, so the next block begins with it.
+    return wrong != 0 ? 0 : BLOCK_BYTES - 1 - (size_t)__builtin_clzll(~continuations);
+}
+
+// The length of a clean prefix, which ends within a block of the first error or the end.
+MOCRA_VECTOR static size_t clean_blocks_length(const uint8_t *data, size_t length) {
     enum { PREFETCH_BYTES = 2048 };
-    const __m128i zero = _mm_setzero_si128();
-    for (; length - at >= 64; at += 64) {
+    size_t at = 0;
+    while (at + BLOCK_BYTES <= length) {
         // This is the first pass over a body, which has often left the cache since it was inflated.
-        if (length - at > PREFETCH_BYTES) __builtin_prefetch(data + at + PREFETCH_BYTES);
-        const __m128i *blocks = (const __m128i *)(data + at);
-        __m128i valid = _mm_cmpgt_epi8(_mm_loadu_si128(blocks), zero);
-        for (int i = 1; i < 4; i++)
-            valid = _mm_and_si128(valid, _mm_cmpgt_epi8(_mm_loadu_si128(blocks + i), zero));
-        if (_mm_movemask_epi8(valid) != 0xFFFF) break;
+        __builtin_prefetch((const void *)((uintptr_t)data + at + PREFETCH_BYTES));
+        block bytes = load(data + at);
+        size_t step = __builtin_expect(is_plain_ascii(bytes), true) ? BLOCK_BYTES : clean_block_length(bytes);
+        if (step == 0) break;
+        at += step;
     }
-#endif
-    while (at < length && (int8_t)data[at] > 0) at++;
     return at;
 }
+#endif
+
+bool mocra_html_text_is_clean_utf8(const uint8_t *data, size_t length) {
+    size_t at = 0;
+#if defined(MOCRA_VECTOR)
+    if (has_vectors()) at = clean_blocks_length(data, length);
+#endif
+    for (size_t step; at < length; at += step)
+        if ((step = clean_length(data + at, length - at)) == 0) return false;
+    return true;
+}
+
+// MARK: Character references
 
 static size_t put(uint8_t *out, uint32_t code) {
     if (code < 0x80) {

@@ -4,8 +4,7 @@
 
 #include <string.h>
 
-#include "attributes.h"
-#include "bytes.h"
+#include "tokens.h"
 
 #define SPACES (SPACE | ENDS_TAG_NAME | ENDS_ATTRIBUTE_NAME | ENDS_UNQUOTED_VALUE)
 
@@ -37,69 +36,21 @@ static bool starts_with(const mocra_html_tokenizer *tokenizer, uint32_t at, cons
 
 // Attributes
 
-// Like `find_byte`, but also fast near `end`, where it loads the bytes before `at` too.
-__attribute__((always_inline)) static inline uint32_t find_quote(const uint8_t *data, uint32_t at,
-                                                                 uint32_t end) {
-#if defined(__SSE2__)
-    for (; end >= 16 && at < end; at += 16) {
-        uint32_t from = at < end - 16 ? at : end - 16;
-        __m128i block = _mm_loadu_si128((const __m128i *)(data + from));
-        uint32_t bits = (uint32_t)_mm_movemask_epi8(_mm_cmpeq_epi8(block, _mm_set1_epi8('"'))) >> (at - from);
-        if (bits != 0) return at + (uint32_t)__builtin_ctz(bits);
-        if (from == end - 16) return end;
-    }
-#endif
-    return find_byte(data, at, end, '"');
-}
-
-// A shortcut for the usual form: one space, then name="value". False for any other, with `place` unchanged.
-__attribute__((always_inline)) static inline bool next_plain_attribute(const uint8_t *data, uint32_t *place,
-                                                                       uint32_t end,
-                                                                       mocra_html_attribute *out) {
-    uint32_t start = *place + 1, at;
-    if (end - *place < 8 || data[*place] != ' ' || !is(data[start], LETTER)) return false;
-    if (memcmp(data + *place, " class=\"", 8) == 0) {
-        at = start + 5;
-    } else {
-        at = find_end(data, start + 1, end, ENDS_ATTRIBUTE_NAME);
-        if (end - at < 2 || data[at] != '=' || data[at + 1] != '"') return false;
-    }
-    uint32_t quote = find_quote(data, at + 2, end);
-    *out = (mocra_html_attribute){{start, at}, {at + 2, quote}};
-    *place = quote < end ? quote + 1 : end;
-    return true;
-}
-
 bool mocra_html_attribute_next(const uint8_t *data, uint32_t *at, uint32_t end, mocra_html_attribute *out) {
     if (*at == end || data[*at] == '>') return false;
     bool closes_itself;
     return next_plain_attribute(data, at, end, out) || next_attribute(data, at, end, out, &closes_itself);
 }
 
-// Tags
-
-// Reads the tag whose name begins at `name`. Returns false, dropping the tag, if the input ends inside it.
-__attribute__((always_inline)) static inline bool take_tag(mocra_html_tokenizer *tokenizer, uint32_t name,
-                                                           mocra_html_kind kind, mocra_html_token *out) {
-    const uint8_t *data = tokenizer->data;
-    uint32_t at = find_end(data, name, tokenizer->length, ENDS_TAG_NAME);
-    out->content = (mocra_html_range){name, at};
-    out->attributes.start = at;
-    out->closes_itself = false;
+uint32_t html_attributes_end(const uint8_t *data, uint32_t at, uint32_t length, bool *closes_itself) {
     mocra_html_attribute attribute;
-    while (at < tokenizer->length && data[at] != '>' &&
-           (next_plain_attribute(data, &at, tokenizer->length, &attribute) ||
-            next_attribute(data, &at, tokenizer->length, &attribute, &out->closes_itself))) {}
-    tokenizer->at = at;
-    if (at == tokenizer->length) return false;
-    tokenizer->at = out->attributes.end = at + 1;
-    out->kind = kind;
-    if (kind == MOCRA_HTML_START_TAG) {
-        tokenizer->last_name = data + name;
-        tokenizer->last_name_length = out->content.end - name;
-    }
-    return true;
+    while (at < length && data[at] != '>' &&
+           (next_plain_attribute(data, &at, length, &attribute) ||
+            next_attribute(data, &at, length, &attribute, closes_itself))) {}
+    return at;
 }
+
+// Tags
 
 // Whether "</" at this place begins the end tag that ends the text (an "appropriate end tag token").
 static bool ends_text(const mocra_html_tokenizer *tokenizer, uint32_t at) {
@@ -213,23 +164,13 @@ static void take_doctype(mocra_html_tokenizer *tokenizer, uint32_t at, mocra_htm
     tokenizer->at = at < length ? at + 1 : at;
 }
 
-// Data
+// Other markup
 
-// Whether "<" at this place begins something other than text.
-static bool opens_markup(const mocra_html_tokenizer *tokenizer, uint32_t at) {
-    uint32_t left = tokenizer->length - at;
-    if (left < 2) return false;
-    uint8_t next = tokenizer->data[at + 1];
-    return is(next, LETTER) || next == '!' || next == '?' || (next == '/' && left > 2);
-}
-
-// Reads the markup at the current "<". Returns false if it yields no token.
+// Reads the markup at the current "<", which is no tag. Returns false if it yields no token.
 static bool take_markup(mocra_html_tokenizer *tokenizer, mocra_html_token *out) {
     uint32_t at = tokenizer->at;
     const uint8_t *next = tokenizer->data + at + 1;
-    if (is(*next, LETTER)) return take_tag(tokenizer, at + 1, MOCRA_HTML_START_TAG, out);
     if (*next == '/') {
-        if (is(next[1], LETTER)) return take_tag(tokenizer, at + 2, MOCRA_HTML_END_TAG, out);
         if (next[1] == '>') {
             tokenizer->at = at + 3;
             return false;
@@ -249,30 +190,6 @@ static bool take_markup(mocra_html_tokenizer *tokenizer, mocra_html_token *out) 
         take_bogus_comment(tokenizer, at + 2, out);
     }
     return true;
-}
-
-// Gives the text from the tokenizer's place to `end`, if there is any.
-static bool take_text(mocra_html_tokenizer *tokenizer, uint32_t end, mocra_html_token *out) {
-    static const uint8_t forms[] = {
-        [MOCRA_HTML_IN_DATA] = MOCRA_HTML_FORM_DATA,     [MOCRA_HTML_IN_RCDATA] = MOCRA_HTML_FORM_RCDATA,
-        [MOCRA_HTML_IN_RAWTEXT] = MOCRA_HTML_FORM_RAW,   [MOCRA_HTML_IN_SCRIPT] = MOCRA_HTML_FORM_RAW,
-        [MOCRA_HTML_IN_PLAINTEXT] = MOCRA_HTML_FORM_RAW, [MOCRA_HTML_IN_CDATA] = MOCRA_HTML_FORM_CDATA,
-    };
-    if (end == tokenizer->at) return false;
-    out->kind = MOCRA_HTML_TEXT;
-    out->form = forms[tokenizer->state];
-    out->content = (mocra_html_range){tokenizer->at, end};
-    tokenizer->at = end;
-    return true;
-}
-
-static bool next_in_data(mocra_html_tokenizer *tokenizer, mocra_html_token *out) {
-    uint32_t at = tokenizer->at;
-    if (tokenizer->data[at] == '<' && opens_markup(tokenizer, at)) return take_markup(tokenizer, out);
-    while ((at = find_byte(tokenizer->data, at, tokenizer->length, '<')) < tokenizer->length &&
-           !opens_markup(tokenizer, at))
-        at++;
-    return take_text(tokenizer, at, out);
 }
 
 // Other text
@@ -336,7 +253,7 @@ static bool next_in_text(mocra_html_tokenizer *tokenizer, mocra_html_token *out)
     if (take_text(tokenizer, end, out)) return true;
     if (end == tokenizer->length) return false;
     tokenizer->state = MOCRA_HTML_IN_DATA;
-    return take_tag(tokenizer, end + 2, MOCRA_HTML_END_TAG, out);
+    return take_tag(tokenizer, name_at(tokenizer, end + 2), MOCRA_HTML_END_TAG, out);
 }
 
 static bool next_in_section(mocra_html_tokenizer *tokenizer, mocra_html_token *out) {
@@ -351,23 +268,19 @@ static bool next_in_section(mocra_html_tokenizer *tokenizer, mocra_html_token *o
     return has_text;
 }
 
-void mocra_html_tokenizer_next(mocra_html_tokenizer *tokenizer, mocra_html_token *out) {
-    while (tokenizer->at < tokenizer->length) {
-        bool given;
-        switch (tokenizer->state) {
-        case MOCRA_HTML_IN_DATA:
-            given = next_in_data(tokenizer, out);
-            break;
-        case MOCRA_HTML_IN_PLAINTEXT:
-            given = take_text(tokenizer, tokenizer->length, out);
-            break;
-        case MOCRA_HTML_IN_CDATA:
-            given = next_in_section(tokenizer, out);
-            break;
-        default:
-            given = next_in_text(tokenizer, out);
-        }
-        if (given) return;
+bool html_take_other(mocra_html_tokenizer *tokenizer, mocra_html_token *out) {
+    switch (tokenizer->state) {
+    case MOCRA_HTML_IN_DATA:
+        return take_markup(tokenizer, out);
+    case MOCRA_HTML_IN_PLAINTEXT:
+        return take_text(tokenizer, tokenizer->length, out);
+    case MOCRA_HTML_IN_CDATA:
+        return next_in_section(tokenizer, out);
+    default:
+        return next_in_text(tokenizer, out);
     }
-    out->kind = MOCRA_HTML_END;
+}
+
+void mocra_html_tokenizer_next(mocra_html_tokenizer *tokenizer, mocra_html_token *out) {
+    next_token(tokenizer, out);
 }

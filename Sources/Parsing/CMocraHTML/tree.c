@@ -7,32 +7,20 @@
 #include "builder.h"
 #include "bytes.h"
 
-__attribute__((noinline)) static void grow(mocra_html_tree *tree) {
+bool html_tree_grow(mocra_html_tree *tree) {
+    // Add nothing after a failure, so that the tree is truncated and has no gaps.
+    if (tree->is_cut) return false;
     uint32_t capacity = tree->capacity * 2 < tree->count_max ? tree->capacity * 2 : tree->count_max;
     mocra_html_node *nodes = tree->count < capacity ? realloc(tree->nodes, capacity * sizeof(*nodes)) : NULL;
     tree->is_cut = nodes == NULL;
-    if (tree->is_cut) return;
+    if (tree->is_cut) return false;
     tree->nodes = nodes;
     tree->capacity = capacity;
+    return true;
 }
 
-// A new node, or 0 when there is no room for one.
-static inline uint32_t add(mocra_html_tree *tree) {
-    if (tree->count == tree->capacity && !tree->is_cut) grow(tree);
-    // Add nothing after a failure, so that the tree is truncated and has no gaps.
-    return tree->is_cut ? 0 : tree->count++;
-}
-
-// Whether appending the new node to `parent` preserves document order. Amortized O(1), since the walks pass
-// each node once.
-static bool is_last(const mocra_html_tree *tree, uint32_t parent) {
-    uint32_t node = tree->count - 2;
-    while (node != parent && node != 0) node = tree->nodes[node].parent;
-    return node == parent;
-}
-
-__attribute__((always_inline)) static inline void link_node(mocra_html_tree *tree, uint32_t number,
-                                                            uint32_t parent, uint32_t sibling) {
+void html_tree_link(mocra_html_tree *tree, uint32_t number, uint32_t parent, uint32_t sibling) {
+    tree->is_ordered = false;
     mocra_html_node *nodes = tree->nodes;
     mocra_html_node *node = &nodes[number];
     // If the sibling has been detached, append to `parent` instead.
@@ -51,26 +39,6 @@ __attribute__((always_inline)) static inline void link_node(mocra_html_tree *tre
         nodes[parent].last_child = number;
 }
 
-// Stores and links a new node. Returns its previous sibling.
-__attribute__((always_inline)) static inline uint32_t place_node(mocra_html_tree *tree, uint32_t number,
-                                                                 mocra_html_node node, uint32_t parent,
-                                                                 uint32_t sibling) {
-    mocra_html_node *nodes = tree->nodes;
-    if (sibling != 0) {
-        tree->is_ordered = false;
-        nodes[number] = node;
-        link_node(tree, number, parent, sibling);
-        return nodes[number].previous;
-    }
-    if (tree->is_ordered && !is_last(tree, parent)) tree->is_ordered = false;
-    node.parent = parent;
-    node.previous = nodes[parent].last_child;
-    nodes[number] = node;
-    *(node.previous != 0 ? &nodes[node.previous].next : &nodes[parent].first_child) = number;
-    nodes[parent].last_child = number;
-    return node.previous;
-}
-
 static void unlink_node(mocra_html_tree *tree, uint32_t number) {
     mocra_html_node *nodes = tree->nodes;
     mocra_html_node *node = &nodes[number];
@@ -85,37 +53,11 @@ static void unlink_node(mocra_html_tree *tree, uint32_t number) {
     node->parent = node->previous = node->next = 0;
 }
 
-uint32_t html_tree_add_element(mocra_html_tree *tree, uint32_t parent, uint32_t sibling,
-                               const mocra_html_start *start) {
-    uint32_t number = add(tree);
-    if (number == 0) return 0;
-    uint32_t bytes = start->attributes.end - start->attributes.start;
-    bool has_room = bytes <= tree->attributes_left;
-    if (has_room) tree->attributes_left -= bytes;
-    mocra_html_node node = {
-        .content = start->name,
-        .attributes = has_room ? start->attributes : (mocra_html_range){0},
-        .element = (uint8_t)start->element,
-        .space = (uint8_t)start->space,
-    };
-    place_node(tree, number, node, parent, sibling);
-    return number;
-}
-
-void html_tree_add_text(mocra_html_tree *tree, uint32_t parent, uint32_t sibling, mocra_html_range content,
-                        mocra_html_form form, bool follows_comment) {
-    uint32_t number = add(tree);
-    if (number == 0) return;
-    mocra_html_node node = {.content = content, .form = (uint8_t)form, .is_text = true};
-    uint32_t previous = place_node(tree, number, node, parent, sibling);
-    tree->nodes[number].continues = !follows_comment && previous != 0 && tree->nodes[previous].is_text;
-}
-
 void html_tree_move(mocra_html_tree *tree, uint32_t node, uint32_t parent, uint32_t sibling) {
     tree->is_ordered = false;
     if (tree->is_cut) return;
     unlink_node(tree, node);
-    link_node(tree, node, parent, sibling);
+    html_tree_link(tree, node, parent, sibling);
 }
 
 void html_tree_move_children(mocra_html_tree *tree, uint32_t from, uint32_t to) {
@@ -148,9 +90,10 @@ void html_tree_add_attributes(mocra_html_tree *tree, uint32_t node, mocra_html_r
 }
 
 static int init_empty(mocra_html_tree *tree, const uint8_t *data, size_t length) {
-    // Typical pages have about one node per 32 bytes.
     uint32_t count_max = (uint32_t)(length < UINT32_MAX ? length / 2 : UINT32_MAX / 2) + 4096;
-    uint32_t capacity = (uint32_t)(length < UINT32_MAX ? length / 32 : 0) + 64;
+    // Small pages have up to a node per 16 bytes. Large ones have long scripts and attributes.
+    uint32_t per_32 = (uint32_t)(length < UINT32_MAX ? length / 32 : 0);
+    uint32_t capacity = per_32 + (per_32 < 4096 ? per_32 : 4096) + 64;
     *tree = (mocra_html_tree){
         .data = data,
         .count = 1,

@@ -13,17 +13,20 @@
     ((uint64_t)(a) | (uint64_t)(b) << 8 | (uint64_t)(c) << 16 | (uint64_t)(d) << 24 | (uint64_t)(e) << 32 | \
      (uint64_t)(f) << 40 | (uint64_t)(g) << 48 | (uint64_t)(h) << 56)
 
-// Letters in lower case, eight bytes at once.
+// Letters in lower case, eight bytes at once. It changes other bytes too, but none into a letter or a digit.
 static inline uint64_t lower_word(uint64_t word) {
-    const uint64_t ones = 0x0101010101010101;
-    uint64_t low = word & 0x7f * ones;
-    uint64_t above_z = low + (0x7f - 'Z') * ones;
-    uint64_t from_a = low + (0x80 - 'A') * ones;
-    return word | ((from_a ^ above_z) & ~word & 0x80 * ones) >> 2;
+    return word | (word & 0x4040404040404040) >> 1;
+}
+
+// The first 1 to 8 bytes of the 8 that may be read.
+static inline uint64_t leading_bytes(const uint8_t *name, size_t length) {
+    uint64_t word;
+    memcpy(&word, name, sizeof(word));
+    return le64toh(word) & UINT64_MAX >> (-8 * length & 63);
 }
 
 // - length: 8 at most.
-static inline uint64_t word_of(const uint8_t *name, size_t length) {
+__attribute__((always_inline)) static inline uint64_t word_of(const uint8_t *name, size_t length) {
     uint64_t word = 0;
     if (length >= 4) {
         // Two halves, which overlap where there are less than eight bytes.

@@ -1,6 +1,5 @@
 // Decodes any of the web's encodings to well-formed UTF-8 without NUL bytes.
 internal import CMocraHTML
-import Glibc
 package import MocraFastPath
 
 /// Decoding that never fails: invalid sequences become U+FFFD.
@@ -10,24 +9,7 @@ package import MocraFastPath
 package enum TextDecoder {
     /// True when the bytes can be parsed as they are: well-formed UTF-8 without NUL.
     static func isCleanUTF8(_ text: Span<UInt8>) -> Bool {
-        var rest = text
-        // The markup of a page in any language is ASCII, which is skipped many times faster than validated.
-        while true {
-            let asciiCount = unsafe rest.withUnsafeBufferPointer {
-                unsafe mocra_html_text_ascii_length($0.baseAddress, $0.count)
-            }
-            rest = rest.extracting(droppingFirst: asciiCount)
-            if rest.isEmpty { return true }
-            var end = min(64, rest.count)
-            while end < rest.count, rest[end] >= 0x80 { end = min(end + 64, rest.count) }
-            let piece = rest.extracting(first: end)
-            let hasNull = unsafe piece.withUnsafeBufferPointer {
-                unsafe memchr($0.baseAddress!, 0, $0.count) != nil
-            }
-            // The error's position is not needed, because the caller then decodes the whole text.
-            guard !hasNull, (try? UTF8Span(validating: piece)) != nil else { return false }
-            rest = rest.extracting(droppingFirst: end)
-        }
+        unsafe text.withUnsafeBufferPointer { unsafe mocra_html_text_is_clean_utf8($0.baseAddress, $0.count) }
     }
 
     /// Guesses an undeclared encoding. Text that is UTF-8 apart from NULs or a few bad bytes counts as UTF-8.

@@ -76,6 +76,20 @@ import Testing
         #expect(read(html) == expected)
     }
 
+    /// In XML mode, the text after a title shows whether its tag has closed itself.
+    @Test(
+        "a tag ends at its first unquoted bracket, and closes itself only by a slash outside its values",
+        arguments: [
+            (#"a="b""#, false), (#"a="b" /"#, true), (#"a="b"/"#, true), (#"a=b"/"#, false),
+            (#"a=b"  /"#, true),
+            (#"a=">" /"#, true), (#"a = ">""#, false), (#"a='">'"#, false),
+            (#"a=" />""#, false), (#"a="b=" /"#, true), (#"a= /"#, false),
+        ])
+    func tagEnds(_ attributes: String, _ closesItself: Bool) {
+        let tokens: String = read("<title \(attributes)><i>x</title>", isXML: true)
+        #expect(tokens == (closesItself ? "<title> <i> x </title>" : "<title> <i>x </title>"))
+    }
+
     @Test("in XML mode, any tag can be self-closing")
     func xmlClosesAnyTagItself() {
         let page = "<script src=x/><title/><script src='x'/><a/><![CDATA[<b>]]>"

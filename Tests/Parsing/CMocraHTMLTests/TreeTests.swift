@@ -107,6 +107,25 @@ import Testing
         #expect(TestTree.with(html.utf8) { $0.outline() } == "html(head body(\(expected)))")
     }
 
+    /// The builder takes such tags by a shortcut, once the body has text and unless the page ends soon.
+    @Test(
+        "the end tag of the current element gives the same tree near the end of a page and far from it",
+        arguments: [
+            ("<b><i>a</i></b>c", "b(i('a')) 'c'"), ("<p><b>a</p>b</b>c", "p(b('a')) b('b') 'c'"),
+            ("<x-y>a</x-z>b</x-y>c", "x-y('a' 'b') 'c'"), ("<p>a</p><div>b</div>", "p('a') div('b')"),
+            ("<p><button><div>a</div></button><div>b</div>", "p(button(div('a'))) div('b')"),
+            ("<form>a</form><form>b</form>", "form('a') form('b')"),
+            ("<b><object>a</object></b>c", "b(object('a')) 'c'"),
+            ("<span>a</spans>b</span>", "span('a' 'b')"),
+            ("<table><td><i>a</i></td><td>b</td></table>", "table(tbody(tr(td(i('a')) td('b'))))"),
+            ("<svg><desc><i>a</i></desc><g>b</g></svg>", "svg(desc(i('a')) g('b'))"),
+        ])
+    func ownEndTags(_ html: String, _ expected: String) {
+        for page in ["x\(html)", "x\(html)<!-- the end is far -->"] {
+            #expect(TestTree.with(page.utf8) { $0.outline() } == "html(head body('x' \(expected)))")
+        }
+    }
+
     @Test(
         "the parser adds missing html, head and body elements",
         arguments: [

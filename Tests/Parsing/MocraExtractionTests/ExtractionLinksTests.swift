@@ -193,6 +193,23 @@ enum Extraction {
         }
     }
 
+    /// Markup without links is skipped in blocks, so each case is tried at every offset in one.
+    @Test(
+        "a link is found after other markup, and never inside it",
+        arguments: [
+            #"<p title="><a href=no>">"#, "<p title = '><a href=no>'>", #"<p a="'" b='"><a href=no>'>"#,
+            "<p <a href=no>", "<!-- ><a href=no> -->", "<STYLE>><a href=no></style>", #"<p class="a "></>"#,
+            "<li>1 < 2 \"", "<svg><g a=\"><a href=no>\"/><path/></svg>", "<template><a href=no></template>",
+        ])
+    func skipsOtherMarkup(_ markup: String) throws {
+        let filler: String = String(repeating: "<b>é</b>", count: 10)
+        for offset in 0..<64 {
+            let start: String = "<!---->" + filler + "<!---->" + String(repeating: " ", count: offset)
+            let links: [String] = try Extraction.links(start + markup + "<A href=yes>" + filler)
+            #expect(links == ["a https://site.example/dir/yes"], "at \(offset)")
+        }
+    }
+
     @Test("invalid and non-HTTP links are counted as skipped")
     func countsWhatItSkips() throws {
         let facts = try Extraction.facts(

@@ -43,7 +43,9 @@ int main(int count, char **paths) {
             at = mocra_html_skip_inert(data, at, length);
             stops = add(stops, (mocra_html_range){at, at});
         }
-        printf("%lx %lx %lx\n", trace(length, false), trace(length, true), stops);
+        // Most pages have a NUL somewhere.
+        bool is_clean = mocra_html_text_is_clean_utf8(data, length < 200 ? length : 200);
+        printf("%lx %lx %lx\n", trace(length, false) + is_clean, trace(length, true), stops);
     }
     return 0;
 }

@@ -36,8 +36,8 @@ size_t mocra_html_text_decode(const uint8_t *data, size_t length, mocra_html_for
 // from one call to the next. `out` needs `length` + 1 free bytes.
 size_t mocra_html_text_collapse(const uint8_t *data, size_t length, uint8_t *out, size_t written, bool *gap);
 
-// How many bytes at the start are ASCII and not NUL.
-size_t mocra_html_text_ascii_length(const uint8_t *data, size_t length);
+// Whether the bytes are well-formed UTF-8 without NUL.
+bool mocra_html_text_is_clean_utf8(const uint8_t *data, size_t length);
 
 // Whether the bytes contain "charset", ignoring case.
 bool mocra_html_text_mentions_charset(const uint8_t *data, size_t length);
