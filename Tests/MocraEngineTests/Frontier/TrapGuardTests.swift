@@ -380,6 +380,13 @@ struct TrapGuardPartsTests {
         #expect(one.pieces.map(\.whole) != other.pieces.map(\.whole))
     }
 
+    @Test(arguments: ["a", "Seven", "eightish", "Überlänge", "straße", "internationalization"])
+    func `a word has the same hash at the end of a page, inside it and in its URL`(word: String) throws {
+        #expect(try text("<p>" + word).pieces == text("<p>\(word), <p>1234567890").pieces)
+        #expect(try text("<p>" + word).pieces != text("<p>\(word.dropLast())x").pieces)
+        #expect(try text("<p>\(word), <p>1234567890", at: "/" + word).words == 0)
+    }
+
     @Test func `one changed sentence changes the text hashes of a large page`() throws {
         let sentences = (0..<5_000).map { "<p>\(name($0)) \(name($0 / 3))</p>" }
         let known = try text(sentences.joined())

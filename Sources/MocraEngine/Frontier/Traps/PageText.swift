@@ -30,7 +30,7 @@ struct PageText: Sendable, Equatable {
 
     var saysEnough: Bool { words >= Self.wordsMin }
 
-    /// Complexity: O(n), about 3 ns per byte.
+    /// Complexity: O(n).
     init(_ body: Span<UInt8>, of url: WebURL) {
         var scan = TextScan(leavingOut: Self.words(of: url))
         scan.read(body)
@@ -41,10 +41,10 @@ struct PageText: Sendable, Equatable {
 
     /// The words of a URL, after percent-decoding.
     private static func words(of url: WebURL) -> WordSet {
-        var set = WordSet()
-        var word = TextWord()
         let target = url.requestTarget.utf8
         let bytes = target.span
+        var decoded: [UInt8] = []
+        decoded.reserveCapacity(bytes.count)
         var index = 0
         while index < bytes.count {
             var byte = bytes[index]
@@ -54,10 +54,15 @@ struct PageText: Sendable, Equatable {
                 byte = high << 4 | low
                 index += 2
             }
-            if !word.take(byte) { set.insert(word.end()) }
+            decoded.append(byte)
             index += 1
         }
-        set.insert(word.end())
+        var set = WordSet()
+        index = 0
+        while index < decoded.count {
+            set.insert(TextWord.read(decoded.span, at: &index))
+            index += 1
+        }
         return set
     }
 
@@ -99,19 +104,57 @@ private struct TextWord {
     /// A word in a script without spaces: two characters in UTF-8.
     private static let unspacedWordBytes = 6
 
-    private var hash: UInt64 = 0
+    private var hash: UInt64
+    private var letters: Int
     private var number: UInt64 = 0
-    private var letters = 0
     private var digits = 0
     private var letterBits: UInt8 = 0
 
-    var isEmpty: Bool { letters == 0 && digits == 0 }
+    private init(hash: UInt64, letters: Int) {
+        self.hash = hash
+        self.letters = letters
+    }
+
+    @inline(__always)
+    static func has(_ byte: UInt8) -> Bool {
+        // The first test settles white space and most punctuation.
+        guard byte >= UInt8(ascii: "0") else { return false }
+        return ASCII.isLetter(byte) || byte <= UInt8(ascii: "9") || byte >= 0x80
+    }
+
+    /// Reads the word at `index`, which may be empty, and moves `index` to its end.
+    ///
+    /// Most words are a few ASCII letters, so those that it begins with are taken in one step.
+    @inline(__always)
+    static func read(_ text: Span<UInt8>, at index: inout Int) -> Hashes {
+        let ones: UInt64 = 0x0101_0101_0101_0101
+        let lowered: UInt64 = eightBytes(of: text, at: index) | 0x20 * ones
+        // Borrows and carries only spoil the bytes after the first that is no letter.
+        let others: UInt64 = ((lowered &- 0x61 * ones) | (lowered &+ 5 * ones)) & (0x80 * ones) | 1 << 63
+        let letters: Int = others.trailingZeroBitCount / 8
+        var word = TextWord(hash: lowered & ((others &- 1) ^ others) >> 8, letters: letters)
+        index &+= letters
+        if index < text.count, !has(text[index]) { return word.hashes }
+        while index < text.count, word.take(text[index]) { index += 1 }
+        return word.hashes
+    }
+
+    /// The first byte is the lowest, and those beyond the end are 0.
+    @inline(__always)
+    private static func eightBytes(of text: Span<UInt8>, at index: Int) -> UInt64 {
+        guard index >= 0, text.count &- index >= 8 else {
+            var bytes: UInt64 = 0
+            for position in (index..<text.count).reversed() { bytes = bytes << 8 | UInt64(text[position]) }
+            return bytes
+        }
+        return unsafe UInt64(
+            littleEndian: text.bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: index, as: UInt64.self))
+    }
 
     /// Returns false for a byte that ends the word. Only ASCII letters are case-folded.
     @inline(__always)
-    mutating func take(_ byte: UInt8) -> Bool {
+    private mutating func take(_ byte: UInt8) -> Bool {
         if ASCII.isLetter(byte) || byte >= 0x80 {
-            // Avoids multiplication, because this runs for nearly every byte of text.
             hash = (hash << 5 | hash >> 59) ^ UInt64(byte >= 0x80 ? byte : byte | 0x20)
             letterBits |= byte
             letters &+= 1
@@ -124,10 +167,9 @@ private struct TextWord {
         return true
     }
 
-    /// Ends the word. Tokens are ASCII: Chinese, Japanese and Thai put whole clauses between two spaces.
+    /// Tokens are ASCII: Chinese, Japanese and Thai put whole clauses between two spaces.
     @inline(__always)
-    mutating func end() -> Hashes {
-        defer { self = TextWord() }
+    private var hashes: Hashes {
         var hashes = Hashes()
         let isASCII = letterBits < 0x80
         if letters > 0, !isASCII || digits == 0 && letters <= Self.bytesMax {
@@ -186,25 +228,32 @@ private struct TextScan {
     private(set) var words = 0
     private(set) var figures: UInt64 = 0
     private let leftOut: WordSet
-    private var piece = TextPiece()
 
     init(leavingOut leftOut: WordSet) { self.leftOut = leftOut }
 
     mutating func read(_ body: Span<UInt8>) {
         var index = 0
         while index < body.count {
-            // In a local, the word stays in registers.
-            var word = TextWord()
-            while index < body.count, word.take(body[index]) { index += 1 }
-            if !word.isEmpty { take(word.end()) }
-            if index + 1 < body.count, body[index] == UInt8(ascii: "<"), Self.beginsTag(body[index + 1]) {
-                endPiece()
-                index = skipTag(body, from: index + 1)
-            } else {
-                index += 1
-            }
+            readPiece(body, at: &index)
+            if index < body.count { index = skipTag(body, from: index + 1) }
         }
-        endPiece()
+    }
+
+    /// Moves `index` to the next tag, or to the end.
+    @inline(__always)
+    private mutating func readPiece(_ body: Span<UInt8>, at index: inout Int) {
+        var piece = TextPiece()
+        while index < body.count {
+            if TextWord.has(body[index]) {
+                take(TextWord.read(body, at: &index), into: &piece)
+                if index >= body.count { break }
+            }
+            if body[index] == UInt8(ascii: "<"), index + 1 < body.count, Self.beginsTag(body[index + 1]) {
+                break
+            }
+            index += 1
+        }
+        if piece.bare != 0 { pieces.append(piece) }
     }
 
     private static func beginsTag(_ byte: UInt8) -> Bool {
@@ -213,19 +262,14 @@ private struct TextScan {
     }
 
     @inline(__always)
-    private mutating func take(_ hashes: TextWord.Hashes) {
+    private mutating func take(_ hashes: TextWord.Hashes, into piece: inout TextPiece) {
         if let figure = hashes.figure, !leftOut.contains(figure) {
             figures = TextWord.joined(figures, figure)
         }
         guard let hash = hashes.text else { return }
         let isLeftOut = leftOut.contains(hash)
         piece.take(whole: hash, bare: isLeftOut ? nil : hash)
-        if !isLeftOut { words += hashes.count }
-    }
-
-    private mutating func endPiece() {
-        if piece.bare != 0 { pieces.append(piece) }
-        piece = TextPiece()
+        if !isLeftOut { words &+= hashes.count }
     }
 
     /// The position after a tag whose name begins at `start`.
