@@ -54,7 +54,17 @@ package struct LanguageDetector: Sendable {
     ///
     /// - Parameter isHTML: Whether to skip tags, scripts and styles.
     package func language(of utf8: [UInt8], isHTML: Bool) -> String? {
-        let text = Self.interchangeable(utf8.prefix(Self.bytesMax))
+        // A control character would make the library refuse the whole text.
+        var text: [UInt8] = Array(utf8.prefix(Self.bytesMax))
+        var bytes: MutableSpan<UInt8> = text.mutableSpan
+        for index in bytes.indices {
+            bytes[index] = bytes[index] < 0x20 || bytes[index] == 0x7F ? 0x20 : bytes[index]
+        }
+        let found = detect(text, isHTML: isHTML)
+        return found.isRefused ? detect(Self.interchangeable(text), isHTML: isHTML).language : found.language
+    }
+
+    private func detect(_ text: [UInt8], isHTML: Bool) -> (language: String?, isRefused: Bool) {
         var languages = [Int32](repeating: 0, count: 3)
         var percents = [Int32](repeating: 0, count: 3)
         var scores = [Double](repeating: 0, count: 3)
@@ -66,25 +76,25 @@ package struct LanguageDetector: Sendable {
         let language = unsafe detect(
             text + [0, 0, 0, 0], Int32(text.count), !isHTML, nil, 0, &languages, &percents, &scores, nil,
             &textBytes, &isReliable, &validBytes)
-        guard isReliable, textBytes > 0 else { return nil }
+        guard isReliable, textBytes > 0 else { return (nil, validBytes < text.count) }
         let code = unsafe String(cString: unsafeBitCast(functions.code, to: Code.self)(language))
         // These stand for an unknown language, in any script or in a known one, and for Pig Latin.
-        guard code != "un", !code.hasPrefix("xx"), !code.hasPrefix("zz") else { return nil }
-        return Self.currentCodes[code] ?? code
+        guard code != "un", !code.hasPrefix("xx"), !code.hasPrefix("zz") else { return (nil, false) }
+        return (Self.currentCodes[code] ?? code, false)
     }
 
-    /// Replaces what makes the library refuse a whole text: invalid UTF-8, controls and noncharacters.
-    private static func interchangeable(_ utf8: ArraySlice<UInt8>) -> [UInt8] {
+    /// Replaces what else the library refuses: invalid UTF-8, C1 controls and noncharacters.
+    private static func interchangeable(_ utf8: [UInt8]) -> [UInt8] {
         var bytes = Array(String(decoding: utf8, as: UTF8.self).utf8)
         var index = 0
         while index < bytes.count {
             let lead = bytes[index]
-            guard lead >= 0x7F || lead < 0x20 else {
+            guard lead >= 0x80 else {
                 index += 1
                 continue
             }
-            let end = index + max(1, (~lead).leadingZeroBitCount)
-            var scalar = UInt32(end == index + 1 ? lead : lead & 0x7F >> UInt8(end - index))
+            let end = index + (~lead).leadingZeroBitCount
+            var scalar = UInt32(lead & 0x7F >> UInt8(end - index))
             for byte in bytes[(index + 1)..<end] { scalar = scalar << 6 | UInt32(byte & 0x3F) }
             if scalar < 0xA0 || 0xFDD0...0xFDEF ~= scalar || scalar & 0xFFFE == 0xFFFE {
                 for position in index..<end { bytes[position] = 0x20 }
