@@ -241,9 +241,14 @@ struct SiteSitemap: Node {
     }
 
     static func isNamedLikeSitemap(_ url: WebURL) -> Bool {
-        let target = url.requestTarget.lowercased()
-        return target.contains("sitemap")
-            || [".xml", ".gz", ".txt", ".rss", ".atom"].contains { target.hasSuffix($0) }
+        let target = url.requestTarget.utf8
+        let bytes: Span<UInt8> = target.span
+        let endings: [5 of StaticString] = [".xml", ".gz", ".txt", ".rss", ".atom"]
+        for index in endings.indices
+        where bytes.extracting(last: endings[index].utf8CodeUnitCount).equals(ignoringCase: endings[index]) {
+            return true
+        }
+        return bytes.contains(ignoringCase: "sitemap")
     }
 
     /// Whether a page is worth reading as a sitemap, whatever its media type. Feeds and lists of URLs count

@@ -40,12 +40,12 @@ package struct SitemapEntry: Sendable, Equatable {
             if let base { try? WebURL(text, base: base) } else { try? WebURL(text) }
         }
         let base: WebURL? = bases.reduce(sitemap) { url($1, base: $0) ?? $0 }
-        var text: Substring = reference[...]
-        if text.prefix(5).lowercased() == "feed:" {
-            text.removeFirst(5)
+        var text: String = reference
+        if reference.utf8.span.hasPrefix(ignoringCase: "feed:") {
+            text.unicodeScalars.removeFirst(5)
             if text.hasPrefix("//") { text = "http:" + text }
         }
-        return url(String(text), base: base)?.withoutCredentials.canonicalized(.fragment)
+        return url(text, base: base)?.withoutCredentials.canonicalized(.fragment)
     }
 
     /// Its page, or else its first file, for a seed list.

@@ -186,20 +186,19 @@ package struct SitemapParser: ~Copyable {
     }
 
     private mutating func read(_ text: [UInt8], _ found: (SitemapEntry) -> Void) {
-        for byte in text {
-            if isOver { return }
+        var index: Int = 0
+        while index < text.count, !isOver {
+            let byte: UInt8 = text[index]
             switch content {
-            case .xml: scan(byte, found)
+            case .xml: return scan(text.span.extracting(droppingFirst: index), found)
             case .text: lineByte(byte, found)
             case .json: jsonByte(byte, found)
-            case .unknown where byte == UInt8(ascii: "{"):
-                content = .json
-                jsonByte(byte, found)
-            case .unknown:
-                if ASCII.isWhitespace(byte) { continue }
-                content = byte == UInt8(ascii: "<") ? .xml : .text
-                if content == .xml { scan(byte, found) } else { lineByte(byte, found) }
+            case .unknown where !ASCII.isWhitespace(byte):
+                content = byte == UInt8(ascii: "{") ? .json : byte == UInt8(ascii: "<") ? .xml : .text
+                continue
+            case .unknown: break
             }
+            index += 1
         }
     }
 
@@ -214,9 +213,9 @@ package struct SitemapParser: ~Copyable {
     private mutating func readEnd(_ found: (SitemapEntry) -> Void) {
         switch content {
         case .xml:
-            var events: [SitemapScanner.Event] = []
-            scanner.finish { events.append($0) }
-            for event in events { take(event, found) }
+            var entries: [SitemapEntry] = []
+            scanner.finish { reader.take($0) { entries.append($0) } }
+            for entry in entries { hand(entry, found) }
             if scanner.isInMarkup || reader.isInEntry { report.isTruncated = true }
             reader.finish()
         case .text: if !report.isTruncated { endLine(found) }
@@ -225,21 +224,14 @@ package struct SitemapParser: ~Copyable {
         }
     }
 
-    private mutating func scan(_ byte: UInt8, _ found: (SitemapEntry) -> Void) {
-        var event: SitemapScanner.Event?
-        var more: [SitemapScanner.Event] = []
-        scanner.feed(byte) { next in
-            if event == nil { event = next } else { more.append(next) }
+    private mutating func scan(_ bytes: Span<UInt8>, _ found: (SitemapEntry) -> Void) {
+        let room: Int = limits.entriesMax - report.entries
+        var entries: [SitemapEntry] = []
+        scanner.feed(bytes) { event in
+            // The first entry beyond the limit ends the reading.
+            if entries.count <= room { reader.take(event) { entries.append($0) } }
         }
-        guard let event else { return }
-        take(event, found)
-        for event in more { take(event, found) }
-    }
-
-    private mutating func take(_ event: SitemapScanner.Event, _ found: (SitemapEntry) -> Void) {
-        var complete: [SitemapEntry] = []
-        reader.take(event) { complete.append($0) }
-        for entry in complete { hand(entry, found) }
+        for entry in entries { hand(entry, found) }
     }
 
     private mutating func hand(_ entry: SitemapEntry, _ found: (SitemapEntry) -> Void) {
@@ -257,8 +249,8 @@ package struct SitemapParser: ~Copyable {
         if line.isEmpty && byte == UInt8(ascii: "<") || endsDeclaration, report.entries == 0 {
             // The XML starts here, after stray text such as a server's error message.
             (content, report.skipped) = (.xml, 0)
-            for earlier in line.suffix(4) { scan(earlier, found) }
-            return scan(byte, found)
+            let start: [UInt8] = line.suffix(4) + [byte]
+            return scan(start.span, found)
         }
         if line.count < limits.locationBytesMax {
             line.append(byte)

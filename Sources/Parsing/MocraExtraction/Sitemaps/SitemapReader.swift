@@ -104,8 +104,7 @@ struct SitemapReader: Sendable {
             close(found)
             entry = Open(kind: kind, name: name, prefix: prefix, depth: depth, bases: bases.map(\.reference))
             if format == .rss, let about = attributes.about { entry?.reserve = about }
-        } else if var open = entry {
-            entry = nil
+        } else if var open = entry.take() {
             begin(text, prefix, attributes, in: &open)
             entry = open
         }
@@ -221,8 +220,7 @@ struct SitemapReader: Sendable {
     // MARK: Text
 
     private mutating func text(_ bytes: [UInt8]) {
-        guard var open = entry else { return }
-        entry = nil
+        guard var open = entry.take() else { return }
         switch open.field {
         case .location: keep(bytes, in: &open.location)
         case .reserve: keep(bytes, in: &open.reserve)
@@ -248,28 +246,27 @@ struct SitemapReader: Sendable {
     // MARK: The end of an entry
 
     private mutating func close(_ found: (SitemapEntry) -> Void) {
-        guard let open = entry else { return }
-        entry = nil
+        guard let open = entry.take() else { return }
         // A feed's ids are often opaque.
         let hasReserve =
             format == .sitemap || SitemapEntry.isHTTP(open.reserve)
             || open.reserve.contains(UInt8(ascii: "/")) && !open.reserve.contains(UInt8(ascii: ":"))
-        let written = [open.location, open.alternate, hasReserve ? open.reserve : [], open.own].lazy.map {
-            Self.trimmed($0)
-        }
+        var location: String = Self.trimmed(open.location)
+        if location.isEmpty { location = Self.trimmed(open.alternate) }
+        if location.isEmpty, hasReserve { location = Self.trimmed(open.reserve) }
+        if location.isEmpty { location = Self.trimmed(open.own) }
         let bytesMax = limits.locationBytesMax
         let files = open.files.map {
             SitemapEntry.File(location: Self.trimmed($0.location), type: Self.trimmed($0.type))
         }
         .filter { (1...bytesMax).contains($0.location.utf8.count) }
-        let location = written.first { !$0.isEmpty } ?? ""
         // A podcast's episode may have no page.
         guard location.utf8.count <= bytesMax, !location.isEmpty || format != .sitemap && !files.isEmpty
         else {
             skipped += 1
             return
         }
-        let weight = Double(Self.trimmed(open.priority))
+        let weight = open.priority.isEmpty ? nil : Double(Self.trimmed(open.priority))
         found(
             SitemapEntry(
                 kind: open.kind, location: location,

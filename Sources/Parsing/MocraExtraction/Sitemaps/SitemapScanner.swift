@@ -66,8 +66,29 @@ struct SitemapScanner: Sendable {
         self.valueBytesMax = valueBytesMax
     }
 
-    /// Takes one byte. Complexity: O(1).
-    mutating func feed(_ byte: UInt8, _ found: (Event) -> Void) {
+    /// Takes the next bytes. Complexity: O(n).
+    mutating func feed(_ bytes: Span<UInt8>, _ found: (Event) -> Void) {
+        var index: Int = 0
+        while index < bytes.count {
+            if state == .text {
+                // The byte that would fill the buffer is left to `append`.
+                let start: Int = index
+                let limit: Int = min(bytes.count - 1, index + Self.textBytesMax - 1 - text.count)
+                while index < limit, bytes[index] != UInt8(ascii: "<"), bytes[index] != UInt8(ascii: "&") {
+                    index += 1
+                }
+                if index > start {
+                    unsafe bytes.extracting(start..<index).withUnsafeBufferPointer {
+                        unsafe text.append(contentsOf: $0)
+                    }
+                }
+            }
+            feed(bytes[index], found)
+            index += 1
+        }
+    }
+
+    private mutating func feed(_ byte: UInt8, _ found: (Event) -> Void) {
         switch state {
         case .text: textByte(byte, found)
         case .entity: entityByte(byte, found)
@@ -176,7 +197,7 @@ struct SitemapScanner: Sendable {
 
     private mutating func begin(_ next: State) {
         name.removeAll(keepingCapacity: true)
-        attributes = Attributes()
+        if next == .openName { attributes = Attributes() }
         state = next
     }
 

@@ -22,10 +22,11 @@ package struct XMLList: Sendable {
         decoder.feed(bytes.span, into: &text)
         decoder.finish(into: &text)
         guard text.first(where: { !ASCII.isWhitespace($0) }) == UInt8(ascii: "<") else { return nil }
-        var list = XMLList()
-        for byte in text where list.reader.root == nil { list.scan(byte) { _ in } }
-        guard let name = list.reader.root, !name.isEmpty, !name.utf8.contains(UInt8(ascii: ".")),
-            let format = list.reader.format
+        let list = XMLList()
+        var (scanner, reader) = (list.scanner, list.reader)
+        scanner.feed(text.span) { if reader.root == nil { reader.take($0) { _ in } } }
+        guard let name = reader.root, !name.isEmpty, !name.utf8.contains(UInt8(ascii: ".")),
+            let format = reader.format
         else { return nil }
         return (name, format)
     }
@@ -41,13 +42,7 @@ package struct XMLList: Sendable {
         var (text, entries) = ([UInt8](), [SitemapEntry]())
         decoder.feed(bytes.span, into: &text)
         if isLast { decoder.finish(into: &text) }
-        for byte in text { scan(byte) { entries.append($0) } }
+        scanner.feed(text.span) { reader.take($0) { entries.append($0) } }
         return entries
-    }
-
-    private mutating func scan(_ byte: UInt8, _ found: (SitemapEntry) -> Void) {
-        var events: [SitemapScanner.Event] = []
-        scanner.feed(byte) { events.append($0) }
-        for event in events { reader.take(event, found) }
     }
 }
