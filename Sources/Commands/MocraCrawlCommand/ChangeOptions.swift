@@ -91,7 +91,7 @@ extension CrawlPlan {
     /// The plan with the time of its pass in the names of its outputs.
     func datingOutputs() -> CrawlPlan {
         var plan = self
-        let time = changes?.time ?? ScheduledRun.text(of: .now())
+        let time = changes?.time ?? ScheduledRun.sortableText(of: .now())
         guard (try? tracksChanges()) == true else { return plan }
         plan.changes?.time = time
         plan.output = output?.replacing(ChangePlan.timePlaceholder, with: time)

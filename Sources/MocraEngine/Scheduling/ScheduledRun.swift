@@ -14,8 +14,13 @@ public struct ScheduledRun: Sendable, Hashable {
 
     /// Formats a time for file names.
     public static func text(of time: WallClockInstant) -> String {
-        let text = time.description.filter { $0 != "-" && $0 != ":" }
+        let text = sortableText(of: time)
         return time.milliseconds % 1_000 == 0 ? text.dropLast(5) + "Z" : text
+    }
+
+    /// As `text(of:)`, but always with milliseconds, so that names within one second sort by time.
+    package static func sortableText(of time: WallClockInstant) -> String {
+        time.description.filter { $0 != "-" && $0 != ":" }
     }
 }
 

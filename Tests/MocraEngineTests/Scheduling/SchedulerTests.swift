@@ -64,6 +64,15 @@ private final class EventBox: Sendable {
 
 @Suite("Scheduler", .serialized, .timeLimit(.minutes(5)))
 struct SchedulerTests {
+    @Test("the names of passes sort by time, also if one begins on a whole second")
+    func namesSortByTime() {
+        let names = [999, 1_000, 1_300, 2_000].map {
+            ScheduledRun.sortableText(of: WallClockInstant(milliseconds: 1_800_000_000_000 + $0))
+        }
+        #expect(names == names.sorted())
+        #expect(names[1] == "20270115T080001.000Z")
+    }
+
     @Test("a scheduler runs a crawl repeatedly, and deletes old runs")
     func runsAgainAndAgain() async throws {
         let origin = try ScriptedOrigin(["/": .html("<a href=/a>a</a>"), "/a": .html("a")])
