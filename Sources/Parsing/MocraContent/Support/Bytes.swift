@@ -137,11 +137,16 @@ extension Span<UInt8> {
 
     @inline(__always)
     func contains<let n: Int>(anyOf words: [n of StaticString]) -> Bool {
-        for at in indices {
-            // Setting the bit for lower case leaves one comparison for each word.
-            let byte = self[at] | 0x20
-            for index in 0..<n where byte == Bytes(words[index]).first | 0x20 {
-                if matches(Bytes(words[index]), at: at) { return true }
+        // A bit for the low six bits of each word's first byte, in lower case. Most bytes fail this one test.
+        var starts: UInt64 = 0
+        for index in 0..<n { starts |= 1 &<< UInt64(Bytes(words[index]).first | 0x20) }
+        for at in indices where starts &>> UInt64(self[at] | 0x20) & 1 != 0 {
+            let first: UInt8 = self[at] | 0x20
+            let second: UInt8 = self[orZero: at &+ 1] | 0x20
+            for index in 0..<n {
+                let word = Bytes(words[index])
+                guard first == word.first | 0x20, word.count < 2 || second == word[1] | 0x20 else { continue }
+                if matches(word, at: at) { return true }
             }
         }
         return false
@@ -185,23 +190,8 @@ extension Span<UInt8> {
     /// The length of the valid UTF-8 at the start.
     var validLength: Int {
         var at = 0
-        while at < count {
-            if count &- at >= 16, isASCII(at: at) {
-                at &+= 16
-                continue
-            }
-            guard let length = character(at: at)?.length else { break }
-            at &+= length
-        }
+        while at < count, let length = character(at: at)?.length { at &+= length }
         return at
-    }
-
-    @inline(__always)
-    private func isASCII(at start: Int) -> Bool {
-        let window = extracting(start..<start &+ 16)
-        var bits: UInt8 = 0
-        for lane in 0..<16 { bits |= window[lane] }
-        return bits < 0x80
     }
 
     /// The white space or control character at a position. Its length is 0 for any other character.
@@ -251,8 +241,14 @@ struct ByteSet {
     /// The position of the first member in a text, or the text's length.
     func firstIndex(in text: Bytes, from start: Int) -> Int {
         let members = members.span
-        let rest = text.dropFirst(start)
-        return start &+ rest.length { !members[Int($0)] }
+        var rest = text.dropFirst(start)
+        // Members are rare, so four bytes share one test of the length.
+        while rest.count >= 4, !members[Int(rest[0])], !members[Int(rest[1])], !members[Int(rest[2])],
+            !members[Int(rest[3])]
+        {
+            rest = rest.dropFirst(4)
+        }
+        return max(start, text.count &- rest.count) &+ rest.length { !members[Int($0)] }
     }
 }
 

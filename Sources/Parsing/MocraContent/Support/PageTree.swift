@@ -110,6 +110,11 @@ package typealias Node = UInt32
 extension Span<UInt8> {
     var decodedBytesMax: Int { count * Int(MOCRA_HTML_TEXT_GROWTH_MAX) }
 
+    /// Whether the text is well-formed UTF-8 without NUL.
+    var isCleanUTF8: Bool {
+        unsafe withUnsafeBufferPointer { unsafe mocra_html_text_is_clean_utf8($0.baseAddress, $0.count) }
+    }
+
     /// Whether the text can be used without decoding.
     func isPlain(as form: mocra_html_form) -> Bool {
         unsafe isEmpty

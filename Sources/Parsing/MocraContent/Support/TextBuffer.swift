@@ -154,7 +154,7 @@ extension TextBuffer {
 
     /// Replaces each byte that is not valid UTF-8 with U+FFFD.
     mutating func repair() {
-        guard span.validLength < count else { return }
+        guard !span.isCleanUTF8 else { return }
         var repaired = TextBuffer()
         var rest = span
         while case let valid = rest.validLength, valid < rest.count {

@@ -44,7 +44,9 @@ extension PageTree {
         out.repair()
         let isShortened = out.cut(to: page.bytesMax, as: format)
         out.removeLast { $0 == "\n" }
-        return WrittenContent(text: out.span.string, isCut: isCut || isShortened || urls.isExhausted)
+        // The text has been repaired, and cut only between characters.
+        let text = String(copying: unsafe UTF8Span(unchecked: out.span))
+        return WrittenContent(text: text, isCut: isCut || isShortened || urls.isExhausted)
     }
 }
 
