@@ -5,6 +5,7 @@ internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 internal import MocraNode
+internal import Synchronization
 
 /// The options of `NodeAddress` without `--ca-file`, which `mocra mcp` shares with its options for requests.
 struct NodeAccess: ParsableArguments {
@@ -30,6 +31,8 @@ struct NodeAccess: ParsableArguments {
 
 /// The options that select a node and authenticate with it.
 struct NodeAddress: ParsableArguments {
+    private static let environment: [String: String] = ProcessInfo.processInfo.environment
+
     @OptionGroup var access: NodeAccess
     @Option(
         help: ArgumentHelp(
@@ -64,20 +67,22 @@ struct NodeAddress: ParsableArguments {
 
     /// Sends one request, and returns the response whatever its status.
     ///
-    /// - Parameter isSlow: The node may take minutes to respond, with a large body.
+    /// - Parameters:
+    ///   - isSlow: The node may take minutes to respond, with a large body.
+    ///   - kept: Shares a connection among requests, which must have the same `isSlow`.
     func answer(
-        _ path: String, method: String = "GET", body: [String: Any]? = nil, isSlow: Bool = false
+        _ path: String, method: String = "GET", body: [String: Any]? = nil, isSlow: Bool = false,
+        kept: KeptFetcher? = nil
     ) async throws -> (status: Int, bytes: [UInt8]) {
-        let environment = ProcessInfo.processInfo.environment
-        guard let base = access.api ?? environment["MOCRA_API"] else {
+        guard let base = access.api ?? Self.environment["MOCRA_API"] else {
             throw ExitError(ExitError.wrongUse, "no node specified: use --api URL or set MOCRA_API")
         }
-        let response = try await send(path, method, body, to: base, environment, isSlow: isSlow)
+        let response = try await send(path, method, body, to: base, isSlow: isSlow, kept)
         guard response.status == 307, let location = response.location else {
             return (response.status, response.bytes)
         }
-        let target = try await regionAddress(of: location, path: path, from: base, environment)
-        let followed = try await send(path, method, body, to: target, environment, isSlow: isSlow)
+        let target = try await regionAddress(of: location, path: path, from: base)
+        let followed = try await send(path, method, body, to: target, isSlow: isSlow, kept)
         guard followed.status != 307 else {
             throw ExitError(
                 ExitError.failed, "\(target) redirects the request again: the regions' directories disagree")
@@ -95,10 +100,8 @@ struct NodeAddress: ParsableArguments {
 
     /// Returns the address in the node's region directory that a redirect leads to. Any other target is
     /// refused, so that the API key is not sent there.
-    private func regionAddress(
-        of location: String, path: String, from base: String, _ environment: [String: String]
-    ) async throws -> String {
-        let directory = try await send("/regions/directory", "GET", nil, to: base, environment, isSlow: false)
+    private func regionAddress(of location: String, path: String, from base: String) async throws -> String {
+        let directory = try await send("/regions/directory", "GET", nil, to: base, isSlow: false, nil)
         let addresses = NodeAnswer(bytes: directory.bytes)["regions"].list.flatMap { $0["api"].texts }
         let shown = HumanText.printable(Redaction.text(location))
         guard let url = try? WebURL(location),
@@ -118,8 +121,7 @@ struct NodeAddress: ParsableArguments {
 
     private func send(
         _ path: String, _ method: String, _ body: [String: Any]?, to base: String,
-        _ environment: [String: String],
-        isSlow: Bool
+        isSlow: Bool, _ kept: KeptFetcher?
     ) async throws -> Response {
         let url: WebURL
         do throws(MocraFastPath.URLError) {
@@ -127,7 +129,7 @@ struct NodeAddress: ParsableArguments {
         } catch {
             throw ExitError(ExitError.wrongUse, "--api \(Redaction.describe(error, in: base))")
         }
-        var request = FetchRequest(url, method: method, headers: try key(environment))
+        var request = FetchRequest(url, method: method, headers: try key())
         if let body {
             request.headers.append(HeaderField("Content-Type", "application/json"))
             request.body = Array(try JSONSerialization.data(withJSONObject: body))
@@ -135,15 +137,15 @@ struct NodeAddress: ParsableArguments {
         // A command may exceed `api.rate_limit`. A refused request had no effect, so it is safe to retry.
         var waitsLeft = 10
         while true {
-            let answer = try await fetch(request, base, environment, isSlow: isSlow)
+            let answer = try await fetch(request, base, isSlow: isSlow, kept)
             guard answer.status == 429, answer.retryAfter == "1", waitsLeft > 0 else { return answer }
             waitsLeft -= 1
             try await Task.sleep(for: .seconds(1))
         }
     }
 
-    private func key(_ environment: [String: String]) throws -> [HeaderField] {
-        guard let path = access.keyFile ?? environment["MOCRA_API_KEY_FILE"] else { return [] }
+    private func key() throws -> [HeaderField] {
+        guard let path = access.keyFile ?? Self.environment["MOCRA_API_KEY_FILE"] else { return [] }
         let file: TextFile
         do throws(TextFileError) {
             file = try TextFile(path: path)
@@ -156,9 +158,7 @@ struct NodeAddress: ParsableArguments {
         return [HeaderField("Authorization", "Bearer \(key)")]
     }
 
-    private func fetch(
-        _ request: FetchRequest, _ base: String, _ environment: [String: String], isSlow: Bool
-    ) async throws -> Response {
+    private func makeFetcher(isSlow: Bool) throws(ExitError) -> Fetcher {
         var configuration = FetchConfiguration()
         configuration.usesSearchDomains = true
         if isSlow {
@@ -167,21 +167,26 @@ struct NodeAddress: ParsableArguments {
         }
         // A node is usually on this machine.
         configuration.addressPolicy = .any
-        configuration.caFile = caFile ?? environment["MOCRA_API_CA_FILE"]
-        configuration.clientCert = access.clientCert ?? environment["MOCRA_API_CLIENT_CERT"]
-        configuration.clientKey = access.clientKey ?? environment["MOCRA_API_CLIENT_KEY"]
+        configuration.caFile = caFile ?? Self.environment["MOCRA_API_CA_FILE"]
+        configuration.clientCert = access.clientCert ?? Self.environment["MOCRA_API_CLIENT_CERT"]
+        configuration.clientKey = access.clientKey ?? Self.environment["MOCRA_API_CLIENT_KEY"]
         guard (configuration.clientCert == nil) == (configuration.clientKey == nil) else {
             throw ExitError(ExitError.wrongUse, "--client-cert and --client-key must be given together")
         }
-        let fetcher: Fetcher
         do throws(FetchError) {
-            fetcher = try Fetcher(configuration)
+            return try Fetcher(configuration)
         } catch {
             throw ExitError(error.kind == .config ? ExitError.wrongUse : ExitError.failed, error.message)
         }
+    }
+
+    private func fetch(_ request: FetchRequest, _ base: String, isSlow: Bool, _ kept: KeptFetcher?)
+        async throws -> Response
+    {
+        let entry = try await kept?.take() ?? KeptFetcher.Entry(fetcher: makeFetcher(isSlow: isSlow))
         let result: Result<Response, FetchError>
         do throws(FetchError) {
-            let response = try await fetcher.fetch(request)
+            let response = try await entry.fetcher.fetch(request)
             if response.header("mocra-stale") != nil {
                 Terminal.printError("warning: the cluster has no quorum, so this result may be out of date")
             }
@@ -192,13 +197,36 @@ struct NodeAddress: ParsableArguments {
         } catch {
             result = .failure(error)
         }
-        await fetcher.shutdown()
+        if let kept, case .success = result { await kept.put(entry) } else { await entry.fetcher.shutdown() }
         do throws(FetchError) {
             return try result.get()
         } catch {
             throw ExitError(ExitError.failed, "\(Redaction.text(base)): \(error.message)")
         }
     }
+}
+
+/// Keeps one idle fetcher, and so its connection, for a command's next request to a node.
+final class KeptFetcher: Sendable {
+    struct Entry: Sendable {
+        let fetcher: Fetcher
+        fileprivate let madeAt: LoopInstant = .now()
+    }
+
+    /// Less than a node's idle timeout. A new fetcher also reads the certificates again.
+    private static let ageMsMax: Int = 30_000
+
+    private let idle: Mutex<Entry?> = Mutex(nil)
+
+    /// Nil if there is none that is new enough.
+    func take() async -> Entry? {
+        guard let entry = idle.withLock({ $0.take() }) else { return nil }
+        if entry.madeAt.milliseconds(to: .now()) < Self.ageMsMax { return entry }
+        await entry.fetcher.shutdown()
+        return nil
+    }
+
+    func put(_ entry: Entry) async { await idle.withLock { exchange(&$0, with: entry) }?.fetcher.shutdown() }
 }
 
 /// `NodeAddress` with a `--json` flag.

@@ -20,6 +20,7 @@ final class MCPTools: Sendable {
     private static let waitMs = 30_000
 
     private let node: NodeAddress
+    private let fetcher: KeptFetcher = KeptFetcher()
     /// Reading a cursor leaves it valid, so that a client can repeat a call.
     private let cursors = Mutex<(made: Int, rests: [Int: Rest])>((0, [:]))
 
@@ -137,7 +138,7 @@ final class MCPTools: Sendable {
 
     private func ask(_ path: String, _ body: [String: Any]?) async throws -> JSONNode {
         let (status, bytes) = try await node.answer(
-            path, method: body == nil ? "GET" : "POST", body: body, isSlow: true)
+            path, method: body == nil ? "GET" : "POST", body: body, isSlow: true, kept: fetcher)
         guard let answer = (try? JSONDocument(String(decoding: bytes, as: UTF8.self)))?.root,
             let isSuccess = answer["success"]?.bool
         else {
