@@ -30,7 +30,7 @@ struct RunRecordJSONTests {
         record.node = "n1"
         record.shards = 32
         record.epoch = FencingToken(generation: 1, counter: 2)
-        record.task = TaskInput(seeds: ["http://a.test/"])
+        record.task = TaskInput(seeds: ["http://a.test/"], step: "page", input: "{}")
         (record.figures, record.isCancelling) = (.sample, true)
         (record.isStream, record.figures.backlog) = (true, StreamBacklog(tasks: 2, oldestMs: 3))
         record.job = StoredJob(plan: "{}", files: ["ranks"], domains: ["a.test"])
@@ -58,7 +58,7 @@ struct RunRecordJSONTests {
         throws
     {
         let record = try Self.full()
-        let unset = ([record, record.figures, record.figures.ledger] as [Any])
+        let unset = ([record, record.figures, record.figures.ledger, try #require(record.task)] as [Any])
             .flatMap { Mirror(reflecting: $0).children }.filter { "\($0.value)" == "nil" }
         #expect(unset.map(\.label) == ["scrapeJob"])
     }

@@ -25,7 +25,7 @@ struct APIChannel: ServerChildChannel {
     }
 
     @concurrent func handle(value: HTTP1Channel.Value, logger: Logger) async {
-        await base.handle(value: value, logger: logger)
+        await withTaskExecutorPreference(APIThread.shared) { await base.handle(value: value, logger: logger) }
     }
 }
 

@@ -3,15 +3,11 @@ import HummingbirdCore
 import Logging
 import MocraEngine
 import NIOCore
-import NIOPosix
 import ServiceLifecycle
 import Synchronization
 
 /// The API's listening socket. It has its own thread, so that it responds while crawls use all the others.
 final class APIListener: Sendable {
-    /// Shared by the process and never shut down: Hummingbird stops a server in a task that cannot be
-    /// awaited, and that may still need the loop.
-    private static let threads = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     /// The idle timeout of a connection. Units: seconds.
     static let idleS: Int64 = 60
 
@@ -42,7 +38,7 @@ final class APIListener: Sendable {
                 address: .hostname(bind, port: port), backlog: 1_024,
                 availableConnectionsDelegate: CountedConnections(
                     meter: server.meter, max: connectionsMax)),
-            eventLoopGroup: Self.threads, logger: quiet,
+            eventLoopGroup: APIThread.shared.loop, logger: quiet,
             responder: { request, writer, channel in
                 try await server.respond(request, writer, channel)
             }, onServerRunning: { channel in found.yield(channel.localAddress?.port ?? port) })

@@ -40,6 +40,14 @@ struct APIResponse: Sendable {
         APIResponse(status: status, content: .bytes(Array(try NodeFiles.encoder.encode(value))))
     }
 
+    static func written(status: Int = 200, by write: (inout JSONWriter) throws -> Void) rethrows
+        -> APIResponse
+    {
+        var writer = JSONWriter()
+        try write(&writer)
+        return APIResponse(status: status, content: .bytes(writer.bytes))
+    }
+
     static func text(_ text: String, type: String) -> APIResponse {
         APIResponse(type: type, content: .bytes(Array(text.utf8)))
     }
@@ -142,6 +150,8 @@ struct APIRoute: Sendable {
     var answers: (Int, APISchema?) = (200, nil)
     /// Exempt from limits, for probes and static assets. A probe's 503 has the same schema as its 200.
     var isProbe = false
+    /// Whether its handler neither blocks nor takes long with a small body, and so may run on `APIThread`.
+    var isQuick: Bool = false
     /// The content type of a successful response.
     var type = "application/json"
     var handle: @Sendable (APICall) async throws -> APIResponse

@@ -16,6 +16,9 @@ final class APIServer: Sendable {
     /// A client that reads nothing for this long is disconnected. Units: seconds.
     private static let writeS: Int64 = 30
 
+    /// A larger body takes too long to parse on `APIThread`.
+    private static let quickBytesMax: Int = 16 << 10
+
     /// The limit that the metrics count for each error code. Other limits are counted where they are
     /// enforced.
     private static let limits: [String: APIMeter.Limit] = [
@@ -146,7 +149,11 @@ final class APIServer: Sendable {
         let (route, place) = try router.route(target.path, request.method)
         exchange.route = route
         // Probes are never refused.
-        if route.isProbe { return try await route.handle(APICall(caller: APICaller(name: ""))) }
+        if route.isProbe {
+            return try await APIThread.offload {
+                try await route.handle(APICall(caller: APICaller(name: "")))
+            }
+        }
         let most = configuration.maxConcurrency
         guard meter.begin(max: most) else {
             throw APIError(
@@ -173,19 +180,27 @@ final class APIServer: Sendable {
         if let missing = route.parameters.first(where: { $0.isRequired && call.query[$0.name] == nil }) {
             throw APIError(400, "missing_parameter", "\(missing.name) is required", hint: missing.text)
         }
-        if route.parsesBody {
-            call.upload = try await exchange.upload.read(writer)
-        } else if case .object(let members)? = route.body {
-            call.body = try APIBody(try await exchange.upload.read(writer), known: members.map(\.name))
-        }
+        if route.body != nil { call.upload = try await exchange.upload.read(writer) }
         if route.isScrapeAPI {
             let forwarded = HTTPField.Name("x-forwarded-proto").flatMap { request.headers[$0] }.flatMap {
                 TrustedProxies(configuration.trustedProxies).scheme(forwarded: $0, by: channel.callerAddress)
             }
             let scheme = forwarded ?? (configuration.tlsCert == nil ? "http" : "https")
             call.origin = request.head.authority.map { "\(scheme)://\($0)" }
-            if route.body != nil { call.upload = try await exchange.upload.read(writer) }
             call.disconnect = disconnects.of(channel)
+        }
+        if route.isQuick, call.upload.count <= Self.quickBytesMax {
+            return try await handle(call, by: route, request)
+        }
+        return try await APIThread.offload { [call] in try await handle(call, by: route, request) }
+    }
+
+    @concurrent private func handle(_ call: APICall, by route: APIRoute, _ request: HummingbirdCore.Request)
+        async throws -> APIResponse
+    {
+        var call = call
+        if !route.parsesBody, case .object(let members)? = route.body {
+            call.body = try APIBody(exchange(&call.upload, with: []), known: members.map(\.name))
         }
         guard route.access == .write else { return try await route.handle(call) }
         let entry = AuditLog.Entry(caller: call.caller.name, request: request)

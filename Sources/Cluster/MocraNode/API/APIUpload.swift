@@ -50,13 +50,7 @@ struct APIUpload {
             try await writer.writeInformationalHead(HTTPResponse(status: .continue))
         }
         rest = .part
-        guard
-            let bytes = try await Self.within(
-                seconds: Self.arrivalS,
-                { [request] in
-                    try await Self.collect(request.body)
-                })
-        else {
+        guard let bytes = try await collect(withinS: Self.arrivalS) else {
             throw APIError(408, "body_late", "the body did not arrive within \(Self.arrivalS) s")
         }
         guard bytes.count <= Self.bytesMax else { throw tooLarge }
@@ -68,11 +62,11 @@ struct APIUpload {
     func discard() async {
         guard rest == .all else { return }
         // The connection is about to close, so errors do not matter.
-        _ = try? await Self.within(seconds: 1) { [request] in try await Self.collect(request.body) }
+        _ = try? await collect(withinS: 1)
     }
 
     /// Returns more than `bytesMax` bytes if the body is too large. It reads up to twice that limit.
-    private static func collect(_ body: RequestBody) async throws -> [UInt8] {
+    @concurrent private static func collect(_ body: RequestBody) async throws -> [UInt8] {
         var bytes: [UInt8] = []
         var count = 0
         for try await piece in body {
@@ -84,17 +78,18 @@ struct APIUpload {
     }
 
     /// Returns nil on a timeout.
-    private static func within<Value: Sendable>(
-        seconds: Int, _ body: @escaping @Sendable () async throws -> Value
-    ) async throws -> Value? {
-        try await withThrowingTaskGroup(of: Value?.self) { group in
-            group.addTask { try await body() }
-            group.addTask {
-                try await Task.sleep(for: .seconds(seconds))
-                return nil
-            }
-            defer { group.cancelAll() }
-            return try await group.next() ?? nil
+    private func collect(withinS seconds: Int) async throws -> [UInt8]? {
+        let reading = Task(executorPreference: APIThread.shared) { [request] in
+            try await Self.collect(request.body)
         }
+        let limit = APIThread.shared.loop.scheduleTask(in: .seconds(Int64(seconds))) { reading.cancel() }
+        defer { limit.cancel() }
+        let result = await withTaskCancellationHandler {
+            await reading.result
+        } onCancel: {
+            reading.cancel()
+        }
+        try Task.checkCancellation()
+        return reading.isCancelled ? nil : try result.get()
     }
 }

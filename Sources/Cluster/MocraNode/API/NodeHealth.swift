@@ -186,8 +186,14 @@ final class NodeHealth: Sendable {
     func readiness() async -> Readiness {
         let now = LoopInstant.now()
         let cacheMs = manager.setup.configuration.limits.readinessCacheMs
-        let (known, phase) = state.withLock { ($0.known, $0.phase) }
-        if let known, known.at.milliseconds(to: now) < cacheMs { return known.readiness }
+        if let known = state.withLock({ $0.known }), known.at.milliseconds(to: now) < cacheMs {
+            return known.readiness
+        }
+        return await APIThread.offload { await checkReadiness(at: now) }
+    }
+
+    private func checkReadiness(at now: LoopInstant) async -> Readiness {
+        let phase = state.withLock { $0.phase }
         var checks: [String: Check] = [:]
         func check(_ name: String, _ fault: () -> String?) {
             let began = LoopInstant.now()

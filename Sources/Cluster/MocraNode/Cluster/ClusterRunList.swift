@@ -7,18 +7,13 @@ import MocraRaft
 
 /// `GET /runs` in a cluster: records from the control state, with live figures from the nodes that run them.
 struct ClusterRunList: Sendable {
-    private struct Page: Encodable {
-        var runs: [Shown]
-        var next: String?
-    }
-
-    private struct Shown: Encodable {
+    private struct Shown {
         var view: RunRoutes.RunView
         /// The owner's current view of the same run, which replaces `view`.
         var live: APIValue?
 
-        func encode(to encoder: any Encoder) throws {
-            if let live { try live.encode(to: encoder) } else { try view.encode(to: encoder) }
+        func write(to writer: inout JSONWriter) throws {
+            if let live { try writer.encode(live) } else { try view.write(to: &writer) }
         }
     }
 
@@ -39,7 +34,7 @@ struct ClusterRunList: Sendable {
         else {
             throw NodeError.noRun(id)
         }
-        return try .json(try await show([(run, record)], call)[0])
+        return try .written(by: try await show([(run, record)], call)[0].write)
     }
 
     @Sendable func list(_ call: APICall) async throws -> APIResponse {
@@ -59,8 +54,8 @@ struct ClusterRunList: Sendable {
             }
         }
         let page = Array(found.prefix(limit))
-        return try .json(
-            Page(runs: try await show(page, call), next: found.count > limit ? page.last?.0.id : nil))
+        let next = found.count > limit ? page.last?.0.id : nil
+        return try RunRoutes.page(try await show(page, call), next: next) { try $0.write(to: &$1) }
     }
 
     private func show(_ runs: [(ControlRun, RunRecord)], _ call: APICall) async throws -> [Shown] {

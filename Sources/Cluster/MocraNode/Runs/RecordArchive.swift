@@ -60,13 +60,15 @@ struct RecordArchive {
     }
 
     /// The newest runs that match, newest first.
-    func ids(_ query: RunQuery, limit: Int) throws(NodeError) -> [String] {
+    ///
+    /// - Parameter others: At most `limit` ids from outside the archive, newest first, which are merged in.
+    func ids(_ query: RunQuery, limit: Int, with others: [String] = []) throws(NodeError) -> [String] {
         let matching = totals.keys.filter(query.includes)
-        guard !matching.isEmpty else { return [] }
+        guard !matching.isEmpty else { return others }
         // One scan is cheaper than one for each of many groups.
         let prefixes =
             matching.count == totals.count ? [Self.runs] : matching.map { Self.groups + $0.name + "/" }
-        var newest: [String] = []
+        var newest = others
         for prefix in prefixes {
             let floor = newest.count == limit ? newest.last : nil
             newest += try names(prefix, from: floor, below: query.before, isReversed: true, limit: limit)

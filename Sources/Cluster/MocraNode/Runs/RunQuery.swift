@@ -50,11 +50,9 @@ extension RunManager {
     /// The newest runs that match, newest first.
     func runs(_ query: RunQuery, limit: Int) throws(NodeError) -> [RunRecord] {
         if let id = query.id { return try record(id).flatMap { query.includes($0) ? [$0] : nil } ?? [] }
-        let recent = table.runs.values.filter(query.includes).map(\.id).sorted(by: >).prefix(limit)
-        var ids = Array(recent)
-        ids += try archive.ids(query, limit: limit)
+        let recent = table.runs.values.compactMap { query.includes($0) ? $0.id : nil }.sorted(by: >)
         var found: [RunRecord] = []
-        for id in ids.sorted(by: >).prefix(limit) {
+        for id in try archive.ids(query, limit: limit, with: Array(recent.prefix(limit))) {
             if let record = try record(id) { found.append(record) }
         }
         return found

@@ -7,6 +7,12 @@ extension RunRecord {
     func json() throws -> [UInt8] {
         var writer = JSONWriter(capacity: 768)
         writer.beginObject()
+        try writeMembers(to: &writer)
+        writer.endObject()
+        return writer.bytes
+    }
+
+    func writeMembers(to writer: inout JSONWriter) throws {
         writer.field("account", account)
         writer.field("created_at", createdAt)
         writer.field("dead_letters", deadLetters)
@@ -35,11 +41,16 @@ extension RunRecord {
         if let startedAt { writer.field("started_at", startedAt) }
         writer.field("starts", starts)
         writer.field("state", state.rawValue)
-        if let task { try writer.encode("task", task) }
+        if let task {
+            writer.key("task")
+            writer.beginObject()
+            if let input = task.input { writer.field("input", input) }
+            writer.field("seeds", task.seeds)
+            if let step = task.step { writer.field("step", step) }
+            writer.endObject()
+        }
         if let traceparent { writer.field("traceparent", traceparent) }
         if let usedMs { writer.field("used_ms", usedMs) }
-        writer.endObject()
-        return writer.bytes
     }
 }
 
@@ -69,21 +80,57 @@ extension RunFigures {
         writer.field("pages", pages)
         writer.field("requests", requests)
         writer.field("retries", retries)
-        if let rules { try writer.encode("rules", rules) }
+        if let rules { writer.objects("rules", rules, write: Self.writeMembers) }
         writer.map("skipped", skipped) { $0.int($1) }
         writer.map("status_classes", statusClasses) { $0.int($1) }
         writer.field("suspended", suspended)
-        if let warnings { try writer.encode("warnings", warnings) }
+        if let warnings { writer.objects("warnings", warnings, write: Self.writeMembers) }
         if let wireBytes { writer.field("wire_bytes", wireBytes) }
         writer.endObject()
+    }
+
+    private static func writeMembers(to writer: inout JSONWriter, of count: RuleCount) {
+        writer.field("example", count.example)
+        writer.field("kind", count.kind.rawValue)
+        writer.field("matched", count.matched)
+        writer.field("refused", count.refused)
+        writer.field("rule", count.rule)
+    }
+
+    private static func writeMembers(to writer: inout JSONWriter, of warning: CrawlWarning) {
+        writer.field("cause", warning.cause)
+        writer.field("code", warning.code)
+        writer.field("count", warning.count)
+        writer.field("example", warning.example)
+        writer.field("remedy", warning.remedy)
+        writer.field("severity", warning.severity.rawValue)
+        writer.field("subject", warning.subject)
     }
 }
 
 extension JSONWriter {
-    fileprivate mutating func encode(_ name: String, _ value: some Encodable) throws {
+    /// Writes a value through `NodeFiles.encoder`, which is slow.
+    mutating func encode(_ value: some Encodable) throws {
         let bytes = Array(try NodeFiles.encoder.encode(value))
-        key(name)
         raw(bytes.span)
+    }
+
+    fileprivate mutating func encode(_ name: String, _ value: some Encodable) throws {
+        key(name)
+        try encode(value)
+    }
+
+    fileprivate mutating func objects<Value>(
+        _ name: String, _ values: [Value], write: (inout JSONWriter, Value) -> Void
+    ) {
+        key(name)
+        beginArray()
+        for value in values {
+            beginObject()
+            write(&self, value)
+            endObject()
+        }
+        endArray()
     }
 
     fileprivate mutating func map<Value>(

@@ -41,7 +41,7 @@ struct StreamRoutes: RouteGroup {
                     + " `priority` and `not_before`.",
                 body: Self.batch, parsesBody: true,
                 others: [RegionDirectory.redirection, (404, "Module not found."), Self.noStream],
-                answers: (202, Self.receipt), handle: add),
+                answers: (202, Self.receipt), isQuick: cluster == nil, handle: add),
             APIRoute(
                 method: .get, pattern: "/tasks/results/{id}", access: .read, scope: .accounts,
                 text: "Get the result of a stream's task.",

@@ -10,7 +10,7 @@ struct RunRoutes: RouteGroup {
     let node: NodeContext
 
     /// A run in an API response: its record, with live progress.
-    struct RunView: Encodable, Sendable {
+    struct RunView: Sendable {
         var record: RunRecord
         /// The pause that affects it, if any.
         var paused: String?
@@ -23,30 +23,40 @@ struct RunRoutes: RouteGroup {
             hasShards && record.job != nil && record.shards == nil && !record.state.isOver
         }
 
-        func encode(to encoder: any Encoder) throws {
+        func write(to writer: inout JSONWriter) throws {
             var record = record
             if isUnprotected { record.figures.warnings = (record.figures.warnings ?? []) + [.notSharded] }
             // Jobs are left out, because their headers, cookies and browser actions may contain secrets.
             record.scrapeJob = nil
             record.job = nil
-            try record.encode(to: encoder)
-            var container = encoder.container(keyedBy: Keys.self)
-            try container.encodeIfPresent(paused, forKey: .paused)
-            try container.encodeIfPresent(waitsFor, forKey: .waitsFor)
-            try container.encodeIfPresent(forecast, forKey: .forecast)
-            try container.encodeIfPresent(self.record.name, forKey: .name)
-            let bottleneck = Bottleneck(named: record.figures.activity?.bottleneck)
-            try container.encodeIfPresent(bottleneck?.nodeAdvice, forKey: .limitAdvice)
-        }
-
-        private enum Keys: CodingKey {
-            case paused, waitsFor, forecast, name, limitAdvice
+            writer.beginObject()
+            try record.writeMembers(to: &writer)
+            if let paused { writer.field("paused", paused) }
+            if let waitsFor { writer.field("waits_for", waitsFor) }
+            if let forecast { writer.field("forecast", forecast) }
+            if let name = self.record.name { writer.field("name", name) }
+            if let advice = record.figures.activity.flatMap({ Bottleneck(named: $0.bottleneck)?.nodeAdvice })
+            {
+                writer.field("limit_advice", advice)
+            }
+            writer.endObject()
         }
     }
 
-    private struct RunPage: Encodable {
-        var runs: [RunView]
-        var next: String?
+    /// The response with one page of runs, each of which `write` adds.
+    static func page<Run>(_ runs: [Run], next: String?, write: (Run, inout JSONWriter) throws -> Void)
+        rethrows
+        -> APIResponse
+    {
+        try .written { writer in
+            writer.beginObject()
+            if let next { writer.field("next", next) }
+            writer.key("runs")
+            writer.beginArray()
+            for run in runs { try write(run, &writer) }
+            writer.endArray()
+            writer.endObject()
+        }
     }
 
     private func shown(_ record: RunRecord, _ table: RunTableMachine, _ run: NodePulse.Run?) -> RunView {
@@ -157,7 +167,8 @@ struct RunRoutes: RouteGroup {
                     RegionDirectory.redirection, (404, "Module not found."),
                     (409, "A module is listed twice, is disabled or cannot take the task."),
                 ],
-                answers: (202, .object([.init("run_id", .string)])), handle: dispatch),
+                answers: (202, .object([.init("run_id", .string)])), isQuick: cluster == nil, handle: dispatch
+            ),
             APIRoute(
                 method: .get, pattern: "/runs", access: .read, scope: .accounts,
                 text: "List runs, newest first.",
@@ -174,7 +185,7 @@ struct RunRoutes: RouteGroup {
                     guard let view = try await views(RunQuery(id: id), limit: 1, on: manager).first else {
                         throw NodeError.noRun(id)
                     }
-                    return try .json(view)
+                    return try .written(by: view.write)
                 }),
             APIRoute(
                 method: .get, pattern: "/runs/{id}/logs", access: .read, scope: .run,
@@ -220,13 +231,20 @@ struct RunRoutes: RouteGroup {
             TraceContext(parent: $0)?.parent
         }
         // A repeated request returns its existing run, even if the node is not ready.
-        if let known = await node.gate.knownRun(order) { return try .json(["run_id": known.id], status: 202) }
+        if let known = await node.gate.knownRun(order) { return Self.accepted(known) }
         if let reason = await health.refusal(of: order.modules) {
             throw APIError(
                 503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
         }
-        let record = try await node.gate.dispatch(order)
-        return try .json(["run_id": record.id], status: 202)
+        return Self.accepted(try await node.gate.dispatch(order))
+    }
+
+    private static func accepted(_ record: RunRecord) -> APIResponse {
+        .written(status: 202) { writer in
+            writer.beginObject()
+            writer.field("run_id", record.id)
+            writer.endObject()
+        }
     }
 
     static func isForced(_ call: APICall) throws(APIError) -> Bool {
@@ -262,7 +280,9 @@ struct RunRoutes: RouteGroup {
         )
         let found = try await views(query, limit: limit + 1, on: manager)
         let page = Array(found.prefix(limit))
-        return try .json(RunPage(runs: page, next: found.count > limit ? page.last?.record.id : nil))
+        return try Self.page(page, next: found.count > limit ? page.last?.record.id : nil) {
+            try $0.write(to: &$1)
+        }
     }
 
     private func fetches(_ call: APICall) async throws -> APIResponse {
