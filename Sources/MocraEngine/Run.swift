@@ -173,19 +173,13 @@ final class Run: Sendable {
             preconditionFailure("a run is finished once, after its start")
         }
         defer { ticker.remove(ticks) }
-        let firstEnd = await waitForEnd()
-        var (end, failure) = (firstEnd, unlessAbandoned(firstEnd.failure))
-        context.coordinator.beforeCompletion(nil)
-        let isPermanent = end.isCancelled && isCancelPermanent.load(ordering: .acquiring)
-        if end.isCancelled, let outbox = context.durable?.outbox {
-            if isPermanent { outbox.letPass() } else { context.lifeCycle.releaseWorkers(of: outbox) }
-        }
         // Workers end before the sinks, so that no item comes too late.
-        guard let closing = await context.laneWatch.unlessStuck({ await self.closeLanes() }) else {
+        guard let (firstEnd, closing, isPermanent, lanesProgress) = await closeLanesAtEnd() else {
             await abandon()
             ended(RunProgress(), true)
             throw .stuck(afterMs: context.limits.moduleTimeoutMs)
         }
+        var (end, failure) = (firstEnd, unlessAbandoned(firstEnd.failure))
         if let error = await closeFeatures() { failure = failure ?? .sink(error) }
         let (sinkError, isLate) = await finish(deliveries, after: end, isPermanent: isPermanent)
         if failure == nil, wasCancelledInDelivery(sinkError) { end = .cancelled }
@@ -204,7 +198,7 @@ final class Run: Sendable {
         if context.fence?.isTripped == true, context.durable != nil, case .sink? = failure ?? sinkError {
             (end, failure) = (.cancelled, end.failure)
         }
-        var progress = await reporter.progress()
+        var progress = await reporter.progress(ofLanes: lanesProgress)
         if isCancelPermanent.load(ordering: .acquiring) { progress.warnAboutUndeliveredItems() }
         ended(progress, false)
         if failure == nil, !end.isCancelled { await wiring.transfers?.finish() }
@@ -260,6 +254,30 @@ final class Run: Sendable {
         context.durable?.outbox.close()
         closedAt.withLock { $0 = .now() }
         return error
+    }
+
+    /// Waits for the end, and closes the lanes. Nil if one is stuck. A single lane does both on its own thread,
+    /// which ends a short run with one wake-up.
+    ///
+    /// - Returns: Also the lanes' progress, unless a store may still change it.
+    private func closeLanesAtEnd() async -> (
+        RunCoordinator.End, CrawlLane.Closing, isPermanent: Bool, RunProgress?
+    )? {
+        await withTaskCancellationHandler {
+            await context.laneWatch.unlessStuck(on: lanes.count == 1 ? lanes[0].lane.taskExecutor : nil) {
+                [self] in
+                let end = await context.coordinator.waitForEnd()
+                context.coordinator.beforeCompletion(nil)
+                let isPermanent = end.isCancelled && isCancelPermanent.load(ordering: .acquiring)
+                if end.isCancelled, let outbox = context.durable?.outbox {
+                    if isPermanent { outbox.letPass() } else { context.lifeCycle.releaseWorkers(of: outbox) }
+                }
+                let closing = await closeLanes()
+                return (end, closing, isPermanent, state == nil ? await reporter.lanesProgress() : nil)
+            }
+        } onCancel: {
+            cancel()
+        }
     }
 
     /// Closes all lanes at once, since each may have to wait for a module.

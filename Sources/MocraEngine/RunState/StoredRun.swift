@@ -91,6 +91,14 @@ package final class StoredRun: Sendable {
         (frontier.isIndexed ? opening.index.sum.applied(to: opening.counts) : opening.counts).ledger
     }
 
+    /// Its counters when it was opened.
+    package var progress: RunProgress {
+        var progress = RunProgress()
+        progress.add(opening.counts)
+        progress.ledger = ledger
+        return progress
+    }
+
     // MARK: Reading
 
     package var queue: QueueReport { QueueReport(frontier: frontier) }

@@ -66,7 +66,7 @@ struct ClusterControl: RunDispatcher {
 
     func dispatch(_ order: RunOrder) async throws(NodeError) -> RunRecord {
         if let known = knownRun(order) { return known }
-        let record = sharded(try await manager.makeRecord(for: order, knownModules: moduleNames))
+        let record = sharded(try manager.intake.makeRecord(for: order, knownModules: moduleNames))
         return try await withinModuleQueues(record, order) { () throws(NodeError) in
             try await submit(record, order)
         }

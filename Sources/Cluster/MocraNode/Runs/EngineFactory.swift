@@ -16,8 +16,16 @@ final class EngineFactory: Sendable {
         /// By module, an engine that never runs. It validates tasks, so that a module is not compiled again
         /// for each one.
         let checkers = Mutex<[String: Engine]>([:])
+        /// The latest configurations that were found valid. Comparing one is much cheaper than validating it.
+        private let valid: Mutex<[EngineConfiguration]> = Mutex([])
 
         init(_ setup: NodeSetup) { (self.setup, modules) = (setup, setup.modulesByName) }
+
+        func validate(_ configuration: EngineConfiguration) throws(EngineError) {
+            guard !valid.withLock({ $0 }).contains(configuration) else { return }
+            _ = try Engine(configuration: configuration)
+            valid.withLock { $0 = [configuration] + $0.prefix(7) }
+        }
 
         static func == (left: Version, right: Version) -> Bool { left === right }
     }
@@ -184,6 +192,18 @@ final class EngineFactory: Sendable {
         }
     }
 
+    /// The record of a run that an earlier process left. If that was killed, only the run's rows say how far
+    /// it has come.
+    func recounted(_ record: RunRecord) -> RunRecord {
+        // A store that cannot be read is reported when the run resumes.
+        guard record.state == .running,
+            let run = try? StoredRun(reading: files.directory(of: record.id), in: runtime.store)
+        else { return record }
+        var record = record
+        record.figures = RunFigures(run.progress).following(record.figures)
+        return record
+    }
+
     /// Nil unless the run has a job of `mocra crawl`.
     func job(of record: RunRecord) -> NodeJob? {
         record.job == nil ? nil : NodeJob(record, setup, nodeConfiguration(of: record), files)
@@ -226,16 +246,18 @@ final class EngineFactory: Sendable {
         var configuration = configuration(of: record).withoutClusterSettings
         // As in a crawl, the environment's proxy applies unless the configuration has one.
         if setup.proxy == nil { configuration.download.fetch.proxy = try FetchProxy.fromEnvironment() }
-        configuration.node.dataDirectory = files.directory(of: record.id)
         configuration.channel.backend = .rocksdb
-        var scrape = try scrape ?? record.scrapeJob?.module(in: configuration.node.dataDirectory)
+        let directory = files.directory(of: record.id)
+        var scrape = try scrape ?? record.scrapeJob?.module(in: directory)
         scrape?.restrict(&configuration)
         // The node has validated its own configuration, but not what settings and scrapes make of it.
         let job = job(of: record)
         let isChanged =
             scrape != nil || job != nil
             || !settings.resolve(setup.configuration, .init(record)).entries.isEmpty
-        let engine = try isChanged ? Engine(configuration: configuration) : Engine(validated: configuration)
+        if isChanged { try version.validate(configuration) }
+        configuration.node.dataDirectory = directory
+        let engine = Engine(validated: configuration)
         for name in record.modules {
             guard let module = version.modules[name] else {
                 throw NodeError.noModule(name, nearest: nil)

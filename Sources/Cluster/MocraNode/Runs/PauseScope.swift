@@ -15,6 +15,14 @@ package enum PauseScope: Sendable, Hashable, Codable, CustomStringConvertible {
         }
     }
 
+    /// The pause that affects a run of these modules, if any.
+    init?(of modules: [String], among paused: Set<PauseScope>) {
+        guard let scope = ([.node] + modules.map(PauseScope.module)).first(where: paused.contains) else {
+            return nil
+        }
+        self = scope
+    }
+
     package var description: String {
         switch self {
         case .node: "node"

@@ -24,6 +24,7 @@ actor RunManager: RunDispatcher {
     private static let publishAfterMs = 250
 
     let factory: EngineFactory
+    let intake: RunIntake
     let files: NodeFiles
     let runtime: CrawlRuntime
     let records: RunRecords
@@ -34,7 +35,6 @@ actor RunManager: RunDispatcher {
     let log: Logger
     private let onStuck: @Sendable (String) -> Void
     private let thread = NamedThread(name: "mocra-runs")
-    private let identifiers = UUIDv7Generator()
     var table: RunTableMachine
     var archive: RecordArchive
     var retention = RunRetention()
@@ -58,7 +58,6 @@ actor RunManager: RunDispatcher {
     private(set) var isStopping = false
     /// When a blocked run may be able to start, and the task that sleeps until then.
     private var waking: (at: WallClockInstant, task: Task<Void, Never>)?
-    private var rates = RateLimitMachine<String>()
     /// When the latest run ended.
     private(set) var endedAt = LoopInstant.now()
     /// Running runs whose `run.json` does not say so yet, with their starting times.
@@ -96,7 +95,8 @@ actor RunManager: RunDispatcher {
             isInCluster: grants != nil, after: records)
         let paused = try files.paused()
         ownPauses = paused
-        table = RunTableMachine(RunTableLimits(setup), records, paused: paused)
+        intake = RunIntake(factory, paused: paused)
+        table = RunTableMachine(RunTableLimits(setup), records.map(factory.recounted), paused: paused)
     }
 
     deinit { thread.stop() }
@@ -145,7 +145,7 @@ actor RunManager: RunDispatcher {
     func dispatch(_ order: RunOrder) async throws(NodeError) -> RunRecord {
         // A repeated request succeeds even if a new one would be refused.
         if let known = await acceptedRun(order.scopedKey, id: order.id?.description) { return known }
-        let record = try makeRecord(for: order, knownModules: modulesByName.keys)
+        let record = try intake.makeRecord(for: order, knownModules: modulesByName.keys)
         let until = LoopInstant.now().advanced(byMs: Self.roomMs)
         while true {
             preconditionIsolated()
@@ -198,34 +198,6 @@ actor RunManager: RunDispatcher {
         }
         // `dispatch` reports an archive that cannot be read.
         return try? archive.known(key, id: id)
-    }
-
-    /// Validates a request, and counts it against its account's rate limit.
-    func makeRecord(for order: RunOrder, knownModules: some Collection<String>) throws(NodeError) -> RunRecord
-    {
-        for name in order.modules where !knownModules.contains(name) {
-            throw .noModule(name, nearest: EditDistance.nearest(to: name, among: knownModules.sorted()))
-        }
-        guard !order.modules.isEmpty, Set(order.modules).count == order.modules.count else {
-            throw .state("list at least one module, without duplicates")
-        }
-        let record = RunRecord(order, id: order.id ?? identifiers.next())
-        if let entry = settings.disables(NodeSettings.Subject(record)) {
-            throw .state("\(entry) is disabled: see GET /config/\(entry)")
-        }
-        try factory.checkTask(of: record)
-        // Scheduled runs are exempt.
-        if order.origin == .api { try pace(order.account) }
-        return record
-    }
-
-    /// Errors: `tooOften`, for an account above its rate limit.
-    private func pace(_ account: String) throws(NodeError) {
-        guard let limit = table.limits.limit(of: account), let rate = limit.rate else { return }
-        let now = LoopInstant.now()
-        rates.setLimit(.init(perSecond: rate, burst: max(1, Int(rate))), for: limit.match)
-        guard case .wait(let until) = rates.acquire(CollectionOfOne(limit.match), at: now) else { return }
-        throw .tooOften(account, retryAfterS: max(1, (now.milliseconds(to: until) + 999) / 1_000))
     }
 
     /// Returns true when the queue may have space, and false at the deadline.
@@ -426,10 +398,9 @@ actor RunManager: RunDispatcher {
     }
 
     /// As `EngineFactory.engine`. The run's record notes which settings apply.
-    func engine(for record: RunRecord, sinks: [any Sink]? = nil, scrape: ScrapeModule? = nil) throws -> Engine
-    {
+    func engine(for record: RunRecord, sinks: [any Sink]? = nil) throws -> Engine {
         noteSettings(of: record)
-        return try factory.engine(for: record, sinks: sinks, scrape: scrape)
+        return try factory.engine(for: record, sinks: sinks)
     }
 
     private func noteSettings(of record: RunRecord) {
@@ -480,6 +451,7 @@ actor RunManager: RunDispatcher {
             for id in table.pause(scope) { engines[id]?.stop() }
         }
         for scope in table.paused.subtracting(wanted) { table.resume(scope) }
+        intake.paused.withLock { $0 = wanted }
         beginNext()
     }
 

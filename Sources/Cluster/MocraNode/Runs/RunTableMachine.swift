@@ -147,9 +147,7 @@ struct RunTableMachine: Sendable {
     /// The first pause that affects a run, if any.
     func pause(of record: RunRecord) -> PauseScope? {
         // A stream that is being cancelled ignores pauses: it fetches nothing, and must write its results.
-        if record.isCancelling == true { return nil }
-        if paused.contains(.node) { return .node }
-        return record.modules.map(PauseScope.module).first { paused.contains($0) }
+        record.isCancelling == true ? nil : PauseScope(of: record.modules, among: paused)
     }
 
     /// Whether a running run must stop, because it was cancelled, stopped, changed or paused.

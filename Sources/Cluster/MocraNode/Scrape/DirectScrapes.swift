@@ -12,6 +12,13 @@ final class DirectScrapes: Sendable {
         func close() async throws(SinkError) {}
     }
 
+    /// A run that is neither queued nor stored.
+    private struct DirectRun: Sendable {
+        let record: RunRecord
+        let engine: Engine
+        let options: RunOptions
+    }
+
     private static let scrapeMs = 60_000
     private static let mapMs = 30_000
 
@@ -25,7 +32,7 @@ final class DirectScrapes: Sendable {
         defer { manager.scrapes.release(slot) }
         let (module, sink) = (ScrapeModule(admitted.request, refusals: refusals), DocumentSink())
         let timeoutMs = admitted.request.timeoutMs ?? Self.scrapeMs
-        let run = try await manager.prepare(admitted.order, module, sinks: [sink])
+        let run = try prepare(admitted.order, module, sinks: [sink])
         let (summary, delay) = try await execute(run, in: slot, call, until: .now().advanced(byMs: timeoutMs))
         if let fault = module.tally.fault.withLock({ $0 }) { throw fault }
         let line = sink.lines.withLock { $0 }.dropLast()
@@ -54,7 +61,7 @@ final class DirectScrapes: Sendable {
             request.sitemap = sitemap
             var module = ScrapeModule(request, refusals: refusals)
             module.map = map
-            let run = try await manager.prepare(admitted.order, as: record, module, sinks: [])
+            let run = try prepare(admitted.order, as: record, module, sinks: [])
             let (summary, delay) = try await execute(run, in: slot, call, until: deadline)
             refusal = module.refusal ?? delay
             return (run.record, summary)
@@ -90,40 +97,63 @@ final class DirectScrapes: Sendable {
         )
     }
 
+    /// - Parameter earlier: The record of the same request's previous run, so that it counts only once.
+    private func prepare(
+        _ order: RunOrder, as earlier: RunRecord? = nil, _ module: ScrapeModule, sinks: [any Sink]
+    ) throws -> DirectRun {
+        let (factory, intake) = (manager.factory, manager.intake)
+        let record = try earlier ?? intake.makeRecord(for: order, knownModules: factory.modulesByName.keys)
+        if let scope = intake.paused.withLock({ PauseScope(of: record.modules, among: $0) }) {
+            throw APIError(503, "paused", "\(scope) is paused", hint: "see mocra resume", retryAfterS: 10)
+        }
+        // No other node could take it over, so it needs no lease.
+        var options = factory.options(for: record)
+        options.home = module.request.urls.first
+        return DirectRun(
+            record: record, engine: try factory.engine(for: record, sinks: sinks, scrape: module),
+            options: options)
+    }
+
     /// `delay` describes the host's delay, if the run was waiting for that at its deadline.
     private func execute(
-        _ run: RunManager.DirectRun, in slot: Int, _ call: APICall, until deadline: LoopInstant
+        _ run: DirectRun, in slot: Int, _ call: APICall, until deadline: LoopInstant
     ) async throws -> (RunSummary, delay: String?) {
         let engine = run.engine
         manager.scrapes.attach(engine, to: slot)
-        let timer = Task { () -> String? in
-            let leftMs = max(0, LoopInstant.now().milliseconds(to: deadline))
-            guard (try? await Task.sleep(for: .milliseconds(leftMs))) != nil else { return nil }
-            let host = await engine.hosts(HostQuery()).first {
-                $0.queued > 0 && $0.nextMs > 0 && $0.delayMs > 0 && !$0.isBlocked
-            }
-            engine.cancel()
-            return host.map {
-                "\($0.host) has a delay of \($0.delayMs) ms between requests (Crawl-delay or politeness)"
-            }
+        let timeout = Mutex<Task<String?, Never>?>(nil)
+        let timer = manager.runtime.ticker.add(deadline: deadline) { now, _ in
+            guard now >= deadline else { return deadline }
+            timeout.withLock { if $0 == nil { $0 = Task { await Self.timeOut(engine) } } }
+            return nil
         }
         call.disconnect?.notify { engine.cancel() }
         defer {
-            timer.cancel()
+            manager.runtime.ticker.remove(timer)
             call.disconnect?.notify(nil)
         }
         let summary: RunSummary
         do {
             summary = try await engine.run(run.options)
-        } catch .fetcher(let error) {
-            throw APIError(503, "unavailable", error.message, retryAfterS: 10)
+        } catch {
+            guard case .fetcher(let cause) = error else { throw error }
+            throw APIError(503, "unavailable", cause.message, retryAfterS: 10)
         }
         manager.pulse.count(summary.progress, module: ScrapeModule.name, account: run.record.account)
         if summary.outcome == .cancelled, manager.scrapes.isAborted { throw NodeError.stopping }
         // Only the metrics and the audit log see this status.
         if call.disconnect?.hasHappened == true { throw APIError(499, "disconnected", "the caller has gone") }
-        timer.cancel()
-        return (summary, await timer.value)
+        return (summary, await timeout.withLock { $0 }?.value)
+    }
+
+    /// Cancels a run, and describes the host's delay if it was waiting for that.
+    private static func timeOut(_ engine: Engine) async -> String? {
+        let host = await engine.hosts(HostQuery()).first {
+            $0.queued > 0 && $0.nextMs > 0 && $0.delayMs > 0 && !$0.isBlocked
+        }
+        engine.cancel()
+        return host.map {
+            "\($0.host) has a delay of \($0.delayMs) ms between requests (Crawl-delay or politeness)"
+        }
     }
 
     /// The error response for a run that produced no result.
@@ -152,31 +182,5 @@ final class DirectScrapes: Sendable {
         case .tls: APIError(422, "SCRAPE_SSL_ERROR", message, hint: "skipTlsVerification is not supported")
         default: APIError(422, notice.kind, message)
         }
-    }
-}
-
-extension RunManager {
-    /// A run that is neither queued nor stored.
-    fileprivate struct DirectRun: Sendable {
-        let record: RunRecord
-        let engine: Engine
-        let options: RunOptions
-    }
-
-    /// - Parameter earlier: The record of the same request's previous run, so that it counts only once.
-    fileprivate func prepare(
-        _ order: RunOrder, as earlier: RunRecord? = nil, _ module: ScrapeModule, sinks: [any Sink]
-    )
-        throws -> DirectRun
-    {
-        let record = try earlier ?? makeRecord(for: order, knownModules: modulesByName.keys)
-        if let scope = table.pause(of: record) {
-            throw APIError(503, "paused", "\(scope) is paused", hint: "see mocra resume", retryAfterS: 10)
-        }
-        var options = options(for: record)
-        // No other node could take it over, so it needs no lease.
-        (options.lease, options.home) = (nil, module.request.urls.first)
-        return DirectRun(
-            record: record, engine: try engine(for: record, sinks: sinks, scrape: module), options: options)
     }
 }

@@ -60,7 +60,7 @@ final class LaneWatch: Sendable {
 
     /// Returns the result of `work`, which visits lanes, or nil as soon as a lane is stuck.
     func unlessStuck<Result: Sendable>(
-        _ work: @escaping @Sendable () async -> Result
+        on executor: (any TaskExecutor)? = nil, _ work: @escaping @Sendable () async -> Result
     ) async -> Result? {
         await withCheckedContinuation { (continuation: CheckedContinuation<Result?, Never>) in
             let answer = FirstResult(continuation)
@@ -71,7 +71,7 @@ final class LaneWatch: Sendable {
                 return state.waitingMade
             }
             if number == nil { answer.give(nil) }
-            Task {
+            Task(executorPreference: executor) { [self] in
                 let result = await work()
                 if let number { state.withLock { $0.waiting[number] = nil } }
                 answer.give(result)

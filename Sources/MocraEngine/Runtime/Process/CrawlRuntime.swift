@@ -9,7 +9,7 @@ package final class CrawlRuntime: Sendable {
     let robots = RobotsCache()
     let usageFiles = UsageFileCache()
     let outages: OutageWatch = OutageWatch()
-    let ticker = RunTicker()
+    package let ticker = RunTicker()
     let leases: LeaseFile
     /// The runs' shared budget for queued URLs in memory. Units: URLs.
     let queueMemory: MemoryBudget = MemoryBudget()

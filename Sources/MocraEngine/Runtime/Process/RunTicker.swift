@@ -1,13 +1,13 @@
-import MocraFastPath
+package import MocraFastPath
 import Synchronization
 
 /// The one timer of a runtime's runs. It calls each of them once a second, and at their deadlines.
 ///
 /// Isolation: any thread. Its task ends while there is no run.
-final class RunTicker: Sendable {
+package final class RunTicker: Sendable {
     /// Must not wait. `isPeriodic` is false for a call that another deadline has caused. Returns the run's
     /// next deadline, if it has one.
-    typealias Tick = @Sendable (_ now: LoopInstant, _ isPeriodic: Bool) -> LoopInstant?
+    package typealias Tick = @Sendable (_ now: LoopInstant, _ isPeriodic: Bool) -> LoopInstant?
 
     private struct State {
         var ticks: [Int: Tick] = [:]
@@ -23,7 +23,7 @@ final class RunTicker: Sendable {
     private let state = Mutex(State())
 
     /// Returns the id for `remove`.
-    func add(deadline: LoopInstant?, _ tick: @escaping Tick) -> Int {
+    package func add(deadline: LoopInstant?, _ tick: @escaping Tick) -> Int {
         state.withLock { state in
             state.lastID += 1
             state.ticks[state.lastID] = tick
@@ -38,7 +38,7 @@ final class RunTicker: Sendable {
     }
 
     /// Unregisters a run's tick. A call of it that has begun may still be running afterwards.
-    func remove(_ id: Int) {
+    package func remove(_ id: Int) {
         // The run may be freed with its closure, which must not happen under the lock.
         _ = state.withLock { $0.ticks.removeValue(forKey: id) }
     }

@@ -13,9 +13,15 @@ struct RunReporter: Sendable {
     /// When its lanes had closed. Nil before that.
     let closedAt: LoopInstant?
 
-    func progress() async -> RunProgress {
+    func lanesProgress() async -> RunProgress {
         var progress = RunProgress()
         for lane in lanes { progress.add(await lane.run { $0.inspector.report() }) }
+        return progress
+    }
+
+    /// - Parameter known: The final `lanesProgress`, which saves a visit of each lane.
+    func progress(ofLanes known: RunProgress? = nil) async -> RunProgress {
+        var progress = if let known { known } else { await lanesProgress() }
         if let durable = context.durable {
             progress.add(await durable.counts())
             progress.earlierPages = durable.frontier.pagesAtOpening
