@@ -24,8 +24,10 @@ package struct LinkRecorder: Sendable {
     func recordLinks(of response: borrowing Response, assets: SiteAssets) async throws(OutputFailure) {
         let page = response.url.href
         var batch = StoreBatch()
+        var key: [UInt8] = []
         func add(_ target: String, fragment: Substring = "", kind: String) {
-            batch.put(Self.references, Self.key(target, fragment: fragment, on: page), Array(kind.utf8))
+            Self.setKey(&key, target, fragment: fragment, on: page)
+            unsafe batch.put(Self.references, key.span.bytes, kind.utf8.span.bytes)
         }
         for link in response.scan.links {
             add(canonical(link.url), fragment: link.url.fragment ?? "", kind: "link")
@@ -86,8 +88,19 @@ package struct LinkRecorder: Sendable {
         }
     }
 
-    private static func key(_ target: String, fragment: Substring = "", on page: String) -> [UInt8] {
-        Array("\(target)\0\(fragment)\0\(page)".utf8)
+    private static func key(_ target: String, on page: String) -> [UInt8] {
+        var key: [UInt8] = []
+        setKey(&key, target, fragment: "", on: page)
+        return key
+    }
+
+    private static func setKey(_ key: inout [UInt8], _ target: String, fragment: Substring, on page: String) {
+        key.removeAll(keepingCapacity: true)
+        key.append(text: target)
+        key.append(0)
+        if !fragment.isEmpty { key.append(text: String(fragment)) }
+        key.append(0)
+        key.append(text: page)
     }
 
     private func write(_ batch: StoreBatch) async throws(OutputFailure) {
@@ -122,7 +135,7 @@ enum LinkResult: Sendable {
     /// The refusal of a signed URL that may have expired.
     case unrenewed(status: Int)
 
-    static func hash(_ anchor: String) -> UInt64 { URLFingerprint(Array(anchor.utf8).span).low }
+    static func hash(_ anchor: String) -> UInt64 { URLFingerprint(anchor.utf8.span).low }
 
     var row: [UInt8] {
         var writer = RowWriter()

@@ -32,23 +32,25 @@ package struct LinkReport: Sendable {
             var target: Target?
             try store.scan(LinkRecorder.references, from: [], below: nil, reversed: false) {
                 key, value throws(StoreError) in
-                let parts = unsafe key.withUnsafeBytes { key in
-                    unsafe key.split(separator: 0, omittingEmptySubsequences: false)
-                        .map { unsafe String(decoding: $0, as: UTF8.self) }
-                }
-                guard parts.count == 3 else {
+                let key = Span<UInt8>(_bytes: key)
+                let urlEnd: Int = key.position(of: 0)
+                let fragmentEnd: Int = key.position(of: 0, from: urlEnd + 1)
+                guard fragmentEnd < key.count, key.position(of: 0, from: fragmentEnd + 1) == key.count else {
                     throw .corrupt(path: store.path, reason: "an invalid link row")
                 }
-                if target?.url != parts[0] {
+                let url = String(copying: key.extracting(first: urlEnd))
+                if target?.url != url {
                     if let target { report.add(target) }
                     let kind = unsafe value.withUnsafeBytes { unsafe String(decoding: $0, as: UTF8.self) }
-                    var verdict = try judge.verdict(on: parts[0])
+                    var verdict = try judge.verdict(on: url)
                     if case .page = verdict, kind != "link", kind != PageAsset.Kind.file.rawValue {
                         verdict = .problem(isBroken: true, reason: "the response is an HTML page")
                     }
-                    target = Target(url: parts[0], kind: kind, verdict: verdict)
+                    target = Target(url: url, kind: kind, verdict: verdict)
                 }
-                target?.add(referrer: parts[2], fragment: parts[1])
+                target?.add(
+                    referrer: key.extracting(droppingFirst: fragmentEnd + 1),
+                    fragment: String(copying: key.extracting(urlEnd + 1..<fragmentEnd)))
                 return true
             }
             if let target { report.add(target) }
@@ -63,16 +65,22 @@ package struct LinkReport: Sendable {
         let verdict: LinkJudge.Verdict
         /// Only those with a problem, by fragment. The empty fragment stands for the URL itself.
         var referrers: [String: Set<String>] = [:]
+        /// The rows of one fragment are adjacent, and share this result.
+        var checked: (fragment: String, isMissing: Bool) = ("", false)
 
-        mutating func add(referrer: String, fragment: String) {
+        mutating func add(referrer: Span<UInt8>, fragment: String) {
             switch verdict {
             case .fine, .excluded: break
             // An asset that turns out to be a page is fetched again from itself.
-            case .problem: if referrer != url { referrers["", default: []].insert(referrer) }
-            case .page(let anchors, _):
-                if LinkJudge.isMissing(fragment, from: anchors) {
-                    referrers[fragment, default: []].insert(referrer)
+            case .problem:
+                if case let page = String(copying: referrer), page != url {
+                    referrers["", default: []].insert(page)
                 }
+            case .page(let anchors, _):
+                if fragment != checked.fragment {
+                    checked = (fragment, LinkJudge.isMissing(fragment, from: anchors))
+                }
+                if checked.isMissing { referrers[fragment, default: []].insert(String(copying: referrer)) }
             }
         }
     }
