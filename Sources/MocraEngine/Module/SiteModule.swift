@@ -159,7 +159,8 @@ struct SitePage: Node, SitemapReadingNode {
         if isIndexable, let judge = context.copyJudge, try isDroppedCopy(response, judge, &output) {
             output.skip(for: .dropped)
         } else {
-            added = try await features?.fields(of: response, isIndexable: isIndexable, &output)
+            added = try await features?.fields(
+                of: response, isIndexable: isIndexable, lastReading: context.lastReading, &output)
             addItem(of: response, context, isIndexable: isIndexable, added, to: &output)
         }
         // Assets come first, so that one which is also a link is not refused for its host or depth.

@@ -41,6 +41,8 @@ final class Attempt: @unchecked Sendable {
     var isNoindexSeed: Bool = false
     /// As `ParseContext.copyJudge`.
     var copyJudge: (any CopyJudge)?
+    /// As `ParseContext.lastReading`.
+    var lastReading: PageReading?
     /// Set if a shortcut may have caused the response.
     var symptom: ShortcutMachine.Symptom?
 

@@ -73,6 +73,7 @@ final class StepRunner {
         var place = leases.parseContext(attempt.id, at: attempt.record.at, fetchMs: attempt.record.fetchMs)
         place.keepsNoindex = attempt.keepsNoindex
         place.copyJudge = attempt.copyJudge
+        place.lastReading = attempt.lastReading
         return StepCall(
             module: attempt.module, node: attempt.page.nodeIndex, parses: attempt.decision == .parse, place,
             context.modules, pipeline.output)

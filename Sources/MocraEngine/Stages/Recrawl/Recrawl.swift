@@ -81,16 +81,22 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
 
     func addStages(to pipeline: Pipeline) {
         pipeline.headers.append(self)
-        if passes.contains(where: { $0?.keepsTexts == true }) { pipeline.document.append(self) }
+        pipeline.document.append(self)
         pipeline.verdict.append(self)
         refresh?.addStages(to: pipeline)
     }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        guard let pass = passes[attempt.module] else { return .next }
         // A partial pass releases no held item.
-        if let pass = passes[attempt.module], pass.keepsTexts, !pass.isPartial {
+        if pass.keepsTexts, !pass.isPartial {
             attempt.copyJudge = HistoryCopyJudge(pass: pass, module: attempt.module, context: context)
         }
+        guard response.isHTML else { return .next }
+        let page: PendingRequest = attempt.entry.payload
+        let key: [UInt8] = pass.keys.row(.reading, pass.id(of: page.request, step: page.nodeIndex))
+        // A row that cannot be read is replaced after the page has been read again.
+        attempt.lastReading = try? pass.reader.row(key)
         return .next
     }
 
