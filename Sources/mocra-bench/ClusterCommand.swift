@@ -7,9 +7,9 @@ struct ClusterCommand: CrawlBenchmark {
         discussion: """
             Runs a polite crawl of many hosts on nodes that share one core, with a NATS server for the \
             journals. cpu compares three nodes with a standalone node. scaling compares four nodes with one, \
-            each limited to 0.2 of the core. failover measures how long shards pause when a node stops or is \
-            killed. Fails if a request is early. Needs nats-server, nginx with its Lua module, and root or \
-            user namespaces.
+            each limited to 0.2 of the core. failover measures how long cluster shards pause when a node \
+            stops or is killed. Fails if a request is early. Needs nats-server, nginx with its Lua module, \
+            and root or user namespaces.
 
             Examples:
               mocra-bench cluster
@@ -22,7 +22,7 @@ struct ClusterCommand: CrawlBenchmark {
 
     @Option(help: ArgumentHelp("Run only this workload. Repeatable.", valueName: "workload"))
     var only: [Name] = []
-    @Option(help: "Number of shards.")
+    @Option(help: "Number of cluster shards.")
     var shards: Int = 12
     @Option(help: "Committed pages that cpu and scaling measure, after a warm-up of a third as many.")
     var pages: Int = 30_000

@@ -20,7 +20,7 @@ struct RunsCommand: CrawlBenchmark {
     var callers = 64
     @Option(help: "Number of runs to hold open for the memory figure; 0 skips it.")
     var concurrent = 10_000
-    @Flag(help: "Also measure the same tasks through NATS, and 50 runs of 20 pages on 32 shards.")
+    @Flag(help: "Also measure the same tasks through NATS, and 50 runs of 20 pages on 32 cluster shards.")
     var nats = false
     @OptionGroup var options: CrawlBenchOptions
     @OptionGroup var saving: SaveOptions

@@ -27,7 +27,8 @@ struct TasksCommand: CrawlBenchmark {
     var nats: Bool = false
     @Flag(help: "Also measure the stream with one task in 100 for a host that never finishes a response.")
     var slowHost: Bool = false
-    @Option(help: "Also measure three nodes with this many shards beside a standalone node, all on one core.")
+    @Option(
+        help: "Also measure three nodes with this many cluster shards beside a standalone node, on one core.")
     var shards: Int?
     @OptionGroup var options: CrawlBenchOptions
     @OptionGroup var saving: SaveOptions

@@ -108,7 +108,7 @@ extension CrawlCommand {
                     items.csv, items.tsv         replaces it once a page has succeeded.
                     items.parquet                Typed columns
                     pages.warc.gz                An archive of the responses
-                    files.tar                    Downloaded files, as WebDataset shards
+                    files.tar                    Downloaded files, as WebDataset tar shards
                     items.sqlite, items.db       Rows of a table
                     postgres:TABLE               Rows of a table
                     mysql://HOST/DATABASE/TABLE  Rows of a table

@@ -50,7 +50,7 @@ struct ClusterCommand: ParsableCommand {
 
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show the leader, the members and the shards.",
+            abstract: "Show the leader, the members and the cluster shards.",
             discussion: "Example: mocra cluster status")
 
         @OptionGroup var node: NodeOptions
@@ -109,7 +109,7 @@ struct ClusterCommand: ParsableCommand {
             abstract: "Wait until there is a leader and every member is reachable and can work.",
             discussion: """
                 Use it between the steps of a rolling restart. It retries while the node's API is down, \
-                and waits for unavailable shards.
+                and waits for unavailable cluster shards.
 
                 Example: mocra cluster wait-healthy --nodes 3 --timeout 120
                 """)

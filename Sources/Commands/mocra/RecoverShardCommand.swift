@@ -4,7 +4,7 @@ internal import MocraCrawlCommand
 extension ClusterCommand {
     struct RecoverShard: AsyncParsableCommand {
         static let configuration: CommandConfiguration = CommandConfiguration(
-            abstract: "Continue a shard whose journal is damaged, from the newest copy on any node.",
+            abstract: "Continue a cluster shard whose journal is damaged, from the newest copy on any node.",
             discussion: """
                 Without --force it only says what may be missing afterwards. If you can restore the \
                 broker's data, do that instead.
@@ -13,7 +13,7 @@ extension ClusterCommand {
                 """)
 
         @OptionGroup var node: NodeAddress
-        @Argument(help: "Number of the shard, from mocra cluster status.")
+        @Argument(help: "Number of the cluster shard, from mocra cluster status.")
         var shard: Int
         @Flag(help: "Rewrite the journal, and accept the loss.")
         var force: Bool = false

@@ -7,7 +7,7 @@ internal import MocraFastPath
 struct ShardCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "shard",
-        abstract: "Export, drop and import a part of a crawl's state.",
+        abstract: "Export, drop and import the store shards of a crawl's state.",
         discussion: """
             A crawl's domains hash to 256 store shards. While one is dropped, the crawl continues on the \
             others and stores new links to it. It completes only after the shard is imported again.
@@ -37,7 +37,7 @@ struct ShardCommand: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "ls", abstract: "List the shards that have URLs or were dropped.")
+            commandName: "ls", abstract: "List the store shards that have URLs or were dropped.")
 
         @OptionGroup var state: State
 
@@ -52,12 +52,12 @@ struct ShardCommand: AsyncParsableCommand {
 
     struct Export: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Copy a shard's frontier, seen set and host state to a new file.")
+            abstract: "Copy a store shard's frontier, seen set and host state to a new file.")
 
-        @Option(help: ArgumentHelp("The shard, from 0 to 255.", valueName: "number"))
+        @Option(help: ArgumentHelp("The store shard, from 0 to 255.", valueName: "number"))
         var shard: UInt8?
 
-        @Option(help: ArgumentHelp("Export the shard that has this host.", valueName: "name"))
+        @Option(help: ArgumentHelp("Export the store shard that has this host.", valueName: "name"))
         var host: String?
 
         @Argument(help: "The file to create.", completion: .file())
@@ -92,10 +92,10 @@ struct ShardCommand: AsyncParsableCommand {
 
     struct Drop: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Delete an exported shard from a stopped crawl.",
-            discussion: "It refuses unless the file has the shard's current state. Keep the file.")
+            abstract: "Delete an exported store shard from a stopped crawl.",
+            discussion: "It refuses unless the file has the store shard's current state. Keep the file.")
 
-        @Argument(help: "The shard's export.", completion: .file())
+        @Argument(help: "The store shard's export.", completion: .file())
         var file: String
 
         @OptionGroup var state: State
@@ -110,9 +110,9 @@ struct ShardCommand: AsyncParsableCommand {
 
     struct Import: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Restore a dropped shard to a stopped crawl.")
+            abstract: "Restore a dropped store shard to a stopped crawl.")
 
-        @Argument(help: "The export that the shard was dropped with.", completion: .file())
+        @Argument(help: "The export that the store shard was dropped with.", completion: .file())
         var file: String
 
         @OptionGroup var state: State

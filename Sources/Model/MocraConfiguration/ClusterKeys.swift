@@ -212,12 +212,12 @@ enum ClusterKeys {
             "How long a node's runs wait for it after its lease expires, before they restart elsewhere."),
         ConfigurationKey(
             "raft.shards", .node, .number(\.raft.shards, 0...ShardMap.countMax, .count),
-            "Number of shards that spread a run over all nodes. Requires Kafka or NATS, and cannot be changed"
-                + " later. With 0, each run executes on one node."),
+            "Number of cluster shards that spread a run over all nodes. Requires Kafka or NATS, and cannot be"
+                + " changed later. With 0, each run executes on one node."),
         ConfigurationKey(
             "raft.follow_size", .node, .optionalNumber(\.raft.followBytes, 0...(1 << 50), .bytes),
-            "Once a shard's journal has this size, its next owner keeps a copy, so that a takeover is quick."
-                + " With -, no node does."),
+            "Once a cluster shard's journal has this size, its next owner keeps a copy, so that a takeover is"
+                + " quick. With -, no node does."),
         ConfigurationKey(
             "raft.max_command_version", .node, .optionalNumber(\.raft.maxCommandVersion, 8...255, .count),
             "Stops the cluster from rising above this command version, so that an upgrade can be rolled back."

@@ -89,7 +89,7 @@ package struct CrawlJobCompiler: JobCompiler {
 
     package func shardRefusal(of job: StoredJob) throws -> String? {
         CrawlJob(plan: try Stored(job).plan).options.lazy.compactMap { option in
-            option.shardRefusal.map { "\(option.flag) is not available with shards: \($0)" }
+            option.shardRefusal.map { "\(option.flag) is not available with cluster shards: \($0)" }
         }.first
     }
 
@@ -128,7 +128,7 @@ package struct CrawlJobCompiler: JobCompiler {
         for option in job.options where place.state == nil {
             guard let reason = option.shardRefusal else { continue }
             guard job.movedCrawl != nil else {
-                throw JobRefusal("\(option.flag) is not available with shards: \(reason)")
+                throw JobRefusal("\(option.flag) is not available with cluster shards: \(reason)")
             }
             // No flag removes an option from a stored crawl.
             Terminal.printError("warning: \(option.flag) stays behind: \(reason)")

@@ -106,7 +106,7 @@ extension JobOption {
         JobOption("precise", .flag(\.plan.content.part.isPrecise.isOn)),
         JobOption(
             "drop-duplicates", .flag(\.plan.content.part.dropsDuplicates),
-            notWithShards: "shards share no index of their pages' content", notWith: ["list"]),
+            notWithShards: "they share no index of their pages' content", notWith: ["list"]),
         JobOption(
             "markdown-dir", .text(\.plan.content.part.markdownDirectory),
             notOnNode: "it writes to a local directory: use --content markdown"),

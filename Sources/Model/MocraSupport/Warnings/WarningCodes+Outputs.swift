@@ -45,8 +45,8 @@ extension WarningCode {
             see: "guides/network-sinks.md#refused-items"),
         WarningCode(
             "items_repeated", .note,
-            cause: "a shard was interrupted before the output had confirmed its last items, so these may"
-                + " have been written twice",
+            cause: "a cluster shard was interrupted before the output had confirmed its last items, so these"
+                + " may have been written twice",
             remedy: "deduplicate on _mocra_id",
             see: "guides/s3.md#parts-and-manifest"),
         WarningCode(
@@ -137,7 +137,7 @@ extension WarningCode {
             "tar_shard_lost", .possibleLoss,
             cause: "its node had not uploaded it in time, so its files were queued again, and get second"
                 + " items",
-            remedy: "drop the items that name this shard",
+            remedy: "drop the items that name this tar shard",
             see: "guides/files.md#tar-shards-on-a-node"),
         WarningCode(
             "tar_types_mixed", .possibleLoss,

@@ -22,7 +22,7 @@ extension WarningCode {
             "history_elsewhere", .possibleLoss,
             cause: "the last pass may have run on another node, so items can repeat and removals can be"
                 + " missed",
-            remedy: "use sharded runs, whose history moves with their shards",
+            remedy: "use sharded runs, whose history moves with their cluster shards",
             see: "guides/recrawls.md#nodes-and-clusters"),
         WarningCode(
             "history_restored", .note,

@@ -16,17 +16,17 @@ extension WarningCode {
         WarningCode(
             "not_sharded", .note,
             cause: "the run is on one node, and starts again from its seeds if that node's disk is lost",
-            remedy: "move it to the shards with mocra runs ID --stop, and then --move",
+            remedy: "move it to the cluster shards with mocra runs ID --stop, and then --move",
             see: "guides/jobs.md#from-a-node-to-the-shards"),
         WarningCode(
             "shard_absent", .possibleLoss, severity: .limit,
-            cause: "the shard was dropped, so its URLs and new links to its hosts are waiting",
+            cause: "the store shard was dropped, so its URLs and new links to its hosts are waiting",
             remedy: "run `mocra shard import FILE`, then resume",
             see: "guides/backup.md#store-shards"),
         WarningCode(
             "shard_records_lost", .certainLoss,
-            cause: "the broker lost records of the shard, so pages of its domains and their items may be"
-                + " missing or repeated",
+            cause: "the broker lost records of the cluster shard, so pages of its domains and their items"
+                + " may be missing or repeated",
             remedy: "for a complete result, dispatch the run again",
             see: "guides/sharding.md#a-journal-has-lost-records"),
         WarningCode(
