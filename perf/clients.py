@@ -13,7 +13,7 @@ from origin import Failure, run
 # Debian's package of each program.
 PACKAGES = {
     "nginx": "nginx", "openssl": "openssl", "taskset": "util-linux", "wrk": "wrk",
-    "h2load": "nghttp2-client", "cc": "gcc",
+    "h2load": "nghttp2-client", "cc": "gcc", "ip": "iproute2", "unshare": "util-linux",
 }
 # What mocra-bench calls the drivers.
 DRIVERS = {"ring": "io_uring", "epoll": "epoll"}
@@ -44,7 +44,7 @@ def compiled(source, library, package):
         yield binary
 
 
-def timed(core, command, environment=None):
+def timed(core, command, environment=None, codes=(0,)):
     """Runs a client pinned to `core`: its output, and the CPU time of its process and threads in µs."""
     with tempfile.TemporaryFile("w+") as out, tempfile.TemporaryFile("w+") as errors:
         process = subprocess.Popen(
@@ -54,7 +54,7 @@ def timed(core, command, environment=None):
         out.seek(0)
         errors.seek(0)
         output = out.read()
-        if process.returncode != 0:
+        if process.returncode not in codes:
             raise Failure(
                 f"{' '.join(command)} ended with {process.returncode}: {errors.read().strip()} {output}")
         return output, (usage.ru_utime + usage.ru_stime) * 1e6

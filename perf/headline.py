@@ -37,25 +37,27 @@ COLUMNS = {
     ],
     "web": ["page_kib", "cpu_us_per_domain", "cpu_us_per_page", "pages_per_second", "peak_mib"],
     "site": ["cpu_us_per_page", "peak_mib"],
+    "instructions": ["instructions"],
     "fetch": ["cpu_us_per_request"],
     "client": ["cpu_us_per_request"],
     "codec": ["ns"],
-    "content": ["cpu_us_per_page"],
     "raft": ["per_second", "failover_ms"],
     "cluster": ["cpu_us_per_page", "urls_per_page", "peak_mib"],
 }
 # For benchmarks with a peer: the pattern of mocra's series, and that of the peer's series for its `key`.
 SUFFIXED = (r"(?P<title>(?P<key>.+)), (mocra|FetchClient|3 nodes)", "{key}, (.+)")
 CODEC_PEERS = "(?:{key}, )?((?<=, )msgspec|msgpack-c(?= ))(?: {key})?"
-PAIRS = dict.fromkeys(["site", "fetch", "client", "content", "cluster"], SUFFIXED) | {
+PAIRS = dict.fromkeys(["site", "fetch", "client", "cluster"], SUFFIXED) | {
     "codec": (r"(?P<title>(?P<key>(\w+ )?(en|de)code)(?!, msgspec).*)", CODEC_PEERS),
     "raft": (r"mocra, (?P<title>(?P<key>.+))", "(etcd), {key}"),
 }
-# The benchmark, workload and measure behind each row of the README, by the row's first words.
+# The benchmark, workload and measure behind each row of the README, by the row's first words. Where a
+# workload has several peers, the row's second cell chooses one.
 README_ROWS = {
-    "[Crawl a real site": ("site", "site-persistent", "cpu_us_per_page"),
-    "The same crawl": ("site", "site-persistent", "peak_mib"),
-    "[Crawl Python's manual": ("content", "Python's manual", "cpu_us_per_page"),
+    "[Crawl a real site": ("site", "Titles", "cpu_us_per_page"),
+    "The same crawl": ("site", "Titles", "peak_mib"),
+    "Scrape it with": ("site", "Two CSS selectors and an XPath", "cpu_us_per_page"),
+    "Turn it into Markdown": ("site", "Markdown", "cpu_us_per_page"),
     "[Call a service": ("client", "https 1 KiB", "cpu_us_per_request"),
     "[Fetch 1 KiB over HTTP/1.1": ("fetch", "HTTP/1.1 1 KiB", "cpu_us_per_request"),
     "[Fetch 1 KiB over HTTP/2": ("fetch", "TLS HTTP/2 1 KiB", "cpu_us_per_request"),
@@ -193,7 +195,8 @@ def readme_line(line: str, results: Path) -> str:
     for start, (benchmark, workload, measure) in README_ROWS.items():
         if line.startswith(f"| {start}") and (result := load(results / f"{benchmark}.json")):
             for row in against_first(result) if benchmark == "aged" else comparisons(result):
-                if row.workload.startswith(workload) and row.ours["name"] == measure:
+                is_peer = row.peer.lower() in line.split("|")[2].lower()
+                if is_peer and row.workload.startswith(workload) and row.ours["name"] == measure:
                     return f"{line.rsplit('|', 3)[0]}| {row.ratio()} | {version(result)} |"
             sys.exit(f"{benchmark}.json has no {measure} for {workload}")
     return line

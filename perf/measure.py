@@ -15,20 +15,29 @@ from typing import Any
 
 import clients
 import compare_clients
-import compare_content
 import compare_fetch
+import compare_sites
+import count_instructions
 import origin
 from headline import HERE, Json, objection
+from local_site import JAVA, JOBS, SQLITE
 
-# A series' name, and its CPU time in one round, in microseconds.
-Samples = Iterator[tuple[str, float]]
+# A series' name, and its figures of one round, by the names of their measures.
+Samples = Iterator[tuple[str, dict[str, float]]]
+
+# The title and the unit of each measure that the scripts take.
+MEASURES = {
+    "cpu_us_per_request": ("CPU per request", "µs"),
+    "cpu_us_per_page": ("CPU per page", "µs"),
+    "peak_mib": ("Peak memory", "MiB"),
+    "instructions": ("Instructions", "thousands"),
+}
 
 # For each command of mocra-bench: its options, the published size, and the size for --smoke.
 COMMANDS = {
     "capacity": ("", "--seconds 4", "--seconds 1 --loops 1"),
     "aged": ("--rounds 1", "--urls 1M,10M,100M", "--urls 50k --sample-pages 200"),
     "web": ("", "--seconds 30", "--seconds 3 --seeds 30 --domains 100"),
-    "site": ("--without scrapy", "", "--root /usr/share/doc/sqlite3"),
     "codec": ("--against msgpack-c", "--against msgspec", "--turns 1000"),
     "raft": ("", "--seconds 2", "--seconds 0.3"),
     "cluster": ("--only cpu", "--pages 15000", "--pages 1000"),
@@ -53,7 +62,7 @@ def fetch(options: argparse.Namespace) -> Samples:
             for name, turn in turns.items():
                 if turn["errors"]:
                     raise origin.Failure(f"{name} had failed requests in {row.name}")
-                yield f"{row.title}, {name}", turn["cpu_us"]
+                yield f"{row.title}, {name}", {"cpu_us_per_request": turn["cpu_us"]}
 
 
 def client(options: argparse.Namespace) -> Samples:
@@ -65,19 +74,28 @@ def client(options: argparse.Namespace) -> Samples:
             workload = [server.url(protocol, f"{kib}.bin"), server.ca, protocol, kib << 10, 64, requests]
             for _, name in itertools.product(range(options.rounds), programs):
                 command = [str(word) for word in (options.clients / programs[name], name, *workload)]
-                yield f"{protocol} {kib} KiB, {name}", compare_clients.measure(command)
+                yield (
+                    f"{protocol} {kib} KiB, {name}",
+                    {"cpu_us_per_request": compare_clients.measure(command)},
+                )
 
 
-def content(options: argparse.Namespace) -> Samples:
-    commands = compare_content.serve(str(options.bin / "mocra"), options.python)
-    for _, name in itertools.product(range(options.rounds), commands):
-        seconds, pages = compare_content.measure(commands[name])
-        if pages == 0:
-            raise origin.Failure(f"{name} converted no page: is python3-doc installed?")
-        yield f"Python's manual to Markdown, {name}", seconds * 1e6 / pages
+def site(options: argparse.Namespace) -> Samples:
+    large = SQLITE if options.smoke else JAVA
+    workloads = [(JOBS[job].title, large, job) for job in compare_sites.COMPARED]
+    for title, root, job in [*workloads, ("A small site's titles", SQLITE, "titles")]:
+        for turn in compare_sites.turns(options.bin / "mocra", options.python, root, job, options.rounds):
+            figures = {"cpu_us_per_page": turn.cpu_us_per_page, "peak_mib": turn.peak_mib}
+            yield f"{title}, {turn.crawler}", figures
 
 
-SCRIPTS = {"fetch": (fetch, "request"), "content": (content, "page"), "client": (client, "request")}
+def instructions(options: argparse.Namespace) -> Samples:
+    jobs = ["titles"] if options.smoke else JOBS
+    for title, count in count_instructions.counts(options.bin / "mocra", SQLITE, jobs):
+        yield title, {"instructions": count / 1000}
+
+
+SCRIPTS = {"site": site, "instructions": instructions, "fetch": fetch, "client": client}
 PARTS = [*COMMANDS, *SCRIPTS]
 
 
@@ -101,13 +119,15 @@ def measure(part: str, options: argparse.Namespace) -> Json:
         return bench(options, part, *f"--rounds {options.rounds} {fixed} {size}".split(), *python)
     # The shortest benchmark records the machine, its load and the versions.
     result = bench(options, "codec", "--turns", "1000", "--rounds", "1")
-    sample, unit = SCRIPTS[part]
-    rounds: dict[str, list[float]] = {}
-    for name, value in sample(options):
-        rounds.setdefault(name, []).append(value)
-    cpu = {"name": f"cpu_us_per_{unit}", "title": f"CPU per {unit}", "unit": "µs", "better": "lower"}
-    series = [{"name": name, "measures": [cpu | {"rounds": values}]} for name, values in rounds.items()]
-    parameters = {"rounds": str(options.rounds)}
+    rows: dict[str, dict[str, Json]] = {}
+    for name, figures in SCRIPTS[part](options):
+        for key, value in figures.items():
+            title, unit = MEASURES[key]
+            empty = {"name": key, "title": title, "unit": unit, "better": "lower", "rounds": []}
+            rows.setdefault(name, {}).setdefault(key, empty)["rounds"].append(value)
+    series = [{"name": name, "measures": list(row.values())} for name, row in rows.items()]
+    # A count repeats, so it needs one round.
+    parameters = {"rounds": "1" if part == "instructions" else str(options.rounds)}
     return result | {"benchmark": part, "label": part, "parameters": parameters, "series": series}
 
 
@@ -115,7 +135,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"{', '.join(PARTS)} (default: all)")
     parser.add_argument("--bin", type=Path, default=".build/release", help="has mocra and mocra-bench")
-    parser.add_argument("--python", default=".build/peers/bin/python", help="a Python that has kreuzcrawl")
+    parser.add_argument("--python", type=Path, default=".build/peers/bin/python", help="has the peers")
     parser.add_argument(
         "--clients", type=Path, default="perf/http-clients/.build/release", help="the build of http-clients"
     )

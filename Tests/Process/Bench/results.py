@@ -287,7 +287,7 @@ def test_headline_figures_come_from_saved_results(lab: Lab) -> None:
 def test_headline_ratios_mark_losses_and_need_a_peer(lab: Lab) -> None:
     def series(client: str, cpu: list[float], memory: list[float]) -> Json:
         both = [measure(cpu, "lower", name="cpu_us_per_page"), measure(memory, "lower", name="peak_mib")]
-        return {"name": f"site-persistent, {client}", "measures": both}
+        return {"name": f"Titles, {client}", "measures": both}
 
     page = lab.directory / "page.md"
     page.write_text("<!-- results/site.json -->\n<!-- end -->\n| The same crawl | wget2 | 9 | 0.1.0 |\n")
@@ -295,7 +295,8 @@ def test_headline_ratios_mark_losses_and_need_a_peer(lab: Lab) -> None:
     own = series("mocra", [100, 300, 200], [30, 30, 30])
     write(lab, "site.json", benchmark="site", series=[own])
     assert "its peer was not measured" in subprocess.run(command, capture_output=True, text=True).stderr
-    write(lab, "site.json", benchmark="site", series=[own, series("wget2", [400, 400, 500], [20, 20, 20])])
+    peers = [series("netweir", [900, 900, 900], [60, 60, 60]), series("wget2", [400, 400, 500], [20, 20, 20])]
+    write(lab, "site.json", benchmark="site", series=[own, *peers])
     subprocess.run(command, check=True)
     assert "| 200 | wget2: 400 | 0.40 (0.25–0.75) |" in page.read_text()
     assert "| The same crawl | wget2 | **1.50** | 1.0.0 |" in page.read_text()
