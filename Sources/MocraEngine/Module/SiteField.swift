@@ -76,12 +76,13 @@ public struct SiteField: Sendable {
     }
 
     private func applies(to page: borrowing Response) -> Bool {
-        let type = page.contentType
         switch expression.steps[0] {
         case .css, .xpath: return page.isMarkup
         // Invalid JSON is an error only if the response is declared as JSON.
-        case .json: return type?.isJSON == true || type?.isJSONLines == true || page.isUndeclaredJSON
-        case .regex, .js: return type?.isText ?? true
+        case .json:
+            let type: ContentType? = page.contentType
+            return type?.isJSON == true || type?.isJSONLines == true || page.isUndeclaredJSON
+        case .regex, .js: return page.contentType?.isText ?? true
         case .header, .rel, .response, .chain: return true
         }
     }

@@ -129,21 +129,17 @@ package struct SHA1Digest: Sendable, Hashable {
 
     /// 32 characters (RFC 4648 §6).
     package var base32: String {
-        let digits = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZ234567".utf8)
-        // 160 bits are 32 groups of five; a group may lie in two bytes.
-        var text: [UInt8] = []
-        var bits = 0
-        var count = 0
-        for byte in bytes {
-            bits = bits << 8 | Int(byte)
-            count += 8
-            while count >= 5 {
-                count -= 5
-                text.append(digits[bits >> count & 31])
+        unsafe String(unsafeUninitializedCapacity: 32) { text in
+            var (high, middle, low): (UInt64, UInt64, UInt64) = (words.0, words.1, UInt64(words.2) << 32)
+            for index in 0..<32 {
+                let digit = UInt8(high >> 59)
+                unsafe text[index] = digit < 26 ? UInt8(ascii: "A") + digit : UInt8(ascii: "2") + digit - 26
+                high = high << 5 | middle >> 59
+                middle = middle << 5 | low >> 59
+                low <<= 5
             }
-            bits &= 1 << count - 1
+            return 32
         }
-        return String(decoding: text, as: UTF8.self)
     }
 
     package static func == (left: SHA1Digest, right: SHA1Digest) -> Bool { left.words == right.words }

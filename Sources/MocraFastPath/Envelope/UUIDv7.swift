@@ -57,13 +57,19 @@ extension UUIDv7: Comparable {
 extension UUIDv7: CustomStringConvertible {
     /// 36 characters in lower case.
     public var description: String {
-        let digits = high.hexadecimal + low.hexadecimal
-        var text = ""
-        for (index, digit) in digits.enumerated() {
-            if index == 8 || index == 12 || index == 16 || index == 20 { text.append("-") }
-            text.append(digit)
+        unsafe String(unsafeUninitializedCapacity: 36) { text in
+            var count: Int = 0
+            for index in 0..<32 {
+                if index == 8 || index == 12 || index == 16 || index == 20 {
+                    unsafe text[count] = UInt8(ascii: "-")
+                    count += 1
+                }
+                let bits: UInt64 = (index < 16 ? high : low) &>> UInt64(60 - 4 * (index & 15))
+                unsafe text[count] = .upperHexDigit(UInt8(bits & 15)) | 0x20
+                count += 1
+            }
+            return count
         }
-        return text
     }
 }
 

@@ -19,7 +19,7 @@ enum WARCIndex {
             let type = ContentType.field(in: (head?.fields ?? []).map { HeaderField($0.name, $0.value) })
             let mime =
                 record.kind == .revisit
-                ? "warc/revisit" : type.map { String($0.prefix { $0 != ";" && !$0.isWhitespace }) }
+                ? "warc/revisit" : type.map(Self.mediaType)
             var writer = JSONWriter(capacity: 256)
             writer.beginObject()
             writer.field("url", url)
@@ -27,10 +27,22 @@ enum WARCIndex {
             if let head { writer.field("status", String(head.status)) }
             if let digest = record.field("WARC-Payload-Digest") { writer.field("digest", digest) }
             writer.endObject()
-            let digits = date.prefix { $0 != "." }.utf8.filter { 48...57 ~= $0 }
-            var start = Array(key(of: url).utf8) + [0x20] + digits + [0x20]
-            start += writer.bytes.dropLast()
+            var start: [UInt8] = []
+            let key: String = key(of: url)
+            start.reserveCapacity(key.utf8.count + date.utf8.count + writer.bytes.count)
+            start += key.utf8
+            start.append(0x20)
+            for byte in date.utf8.prefix(while: { $0 != UInt8(ascii: ".") }) where ASCII.isDigit(byte) {
+                start.append(byte)
+            }
+            start.append(0x20)
+            start += writer.bytes
+            start.removeLast()
             self.start = start
+        }
+
+        private static func mediaType(of field: String) -> String {
+            String(field.unicodeScalars.prefix { $0 != ";" && !$0.properties.isWhitespace })
         }
 
         func line(offset: Int, length: Int, file: File) -> [UInt8] {
@@ -64,29 +76,42 @@ enum WARCIndex {
     /// repeated slashes and session IDs.
     static func key(of text: String) -> String {
         guard let url = try? WebURL(text) else { return text }
-        var labels = url.host.lowercased().split(separator: ".", omittingEmptySubsequences: true)
+        var labels = url.host.lowercased().utf8.split(separator: UInt8(ascii: ".")).map(Substring.init)
         if labels.count > 1, labels[0].hasPrefix("www"), labels[0].dropFirst(3).allSatisfy(\.isNumber) {
             labels.removeFirst()
         }
         let port = url.port.map { ":\($0)" } ?? ""
         let target = url.requestTarget
-        let mark = target.firstIndex(of: "?")
+        let mark = target.utf8.firstIndex(of: UInt8(ascii: "?"))
         let segments = segments(of: plain(target[..<(mark ?? target.endIndex)]).lowercased())
-        let path = WARCSessionIDs.strip(segments: segments).joined(separator: "/")
-        let query = WARCSessionIDs.strip(
-            query: plain(target[(mark ?? target.endIndex)...].dropFirst()).lowercased())
+        var key: String = ""
+        key.reserveCapacity(text.utf8.count)
+        for index in labels.indices.reversed() {
+            key +=
+                labels[index].utf8.first == UInt8(ascii: "[")
+                ? labels[index].dropFirst().dropLast() : labels[index]
+            if index > 0 { key += "," }
+        }
+        key += port + ")"
+        let path: [Substring] = WARCSessionIDs.strip(segments: segments)
+        for segment in path.isEmpty ? [""] : path {
+            key += "/"
+            key += segment
+        }
+        guard let mark else { return key }
+        let query = WARCSessionIDs.strip(query: plain(target[mark...].dropFirst()).lowercased())
         let parameters = query.split(separator: "&", omittingEmptySubsequences: false)
             .map { $0.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false) }
         let sorted = parameters.sorted(by: precedes).map { $0.joined(separator: "=") }.joined(separator: "&")
-        let host = labels.reversed().joined(separator: ",").filter { $0 != "[" && $0 != "]" }
-        return "\(host)\(port))/\(path)\(sorted.isEmpty ? "" : "?")\(sorted)"
+        return sorted.isEmpty ? key : key + "?" + sorted
     }
 
     /// Resolves the dot segments that unescaping revealed, and drops empty ones.
     private static func segments(of path: String) -> [Substring] {
         var segments: [Substring] = []
-        for segment in path.dropFirst().split(separator: "/", omittingEmptySubsequences: false)
-        where segment != "." {
+        let parts = path.utf8.dropFirst().split(
+            separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)
+        for segment in parts.map(Substring.init) where segment != "." {
             if segment == "..", !segments.isEmpty { segments.removeLast() } else { segments.append(segment) }
         }
         return segments.filter { !$0.isEmpty }

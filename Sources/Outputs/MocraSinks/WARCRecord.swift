@@ -76,6 +76,7 @@ package struct WARCRecord: Sendable {
     /// new fields.
     static func block(_ fields: [(name: String, value: String)]) -> [UInt8] {
         var bytes: [UInt8] = []
+        bytes.reserveCapacity(512)
         for (name, value) in fields {
             let isPrintable = value.utf8.allSatisfy { $0 >= 0x20 && $0 < 0x7F }
             append(name, isPrintable ? value : String(value.map { $0.isNewline ? " " : $0 }), to: &bytes)

@@ -31,9 +31,15 @@ static bool is_plain(uint8_t byte, mocra_html_form form) {
 }
 
 #if defined(__SSE2__)
-// Whether these 16 bytes contain "&", CR or NUL.
-static inline bool has_special(const uint8_t *data) {
-    __m128i block = _mm_loadu_si128((const __m128i *)data);
+// From 4 to 15 bytes, some of them repeated.
+static inline __m128i load_few(const uint8_t *data, size_t length) {
+    if (length >= 8) return _mm_unpacklo_epi64(_mm_loadu_si64(data), _mm_loadu_si64(data + length - 8));
+    __m128i both_ends = _mm_unpacklo_epi32(_mm_loadu_si32(data), _mm_loadu_si32(data + length - 4));
+    return _mm_unpacklo_epi64(both_ends, both_ends);
+}
+
+// Whether the bytes contain "&", CR or NUL.
+static inline bool has_special(__m128i block) {
     __m128i special =
         _mm_or_si128(_mm_cmpeq_epi8(block, _mm_set1_epi8('&')), _mm_cmpeq_epi8(block, _mm_set1_epi8('\r')));
     return _mm_movemask_epi8(_mm_or_si128(special, _mm_cmpeq_epi8(block, _mm_setzero_si128()))) != 0;
@@ -41,12 +47,14 @@ static inline bool has_special(const uint8_t *data) {
 #endif
 
 // The offset of the first byte from `at` on that may need decoding, or `length`.
-static size_t plain_end(const uint8_t *data, size_t at, size_t length, mocra_html_form form) {
+MOCRA_INLINE size_t plain_end(const uint8_t *data, size_t at, size_t length, mocra_html_form form) {
 #if defined(__SSE2__)
     // Which special bytes count in this form is decided byte by byte.
     if (form != MOCRA_HTML_FORM_NAME && length >= 16) {
-        while (length - at > 16 && !has_special(data + at)) at += 16;
-        if (length - at <= 16 && !has_special(data + length - 16)) return length;
+        while (length - at > 16 && !has_special(load_16(data + at))) at += 16;
+        if (length - at <= 16 && !has_special(load_16(data + length - 16))) return length;
+    } else if (form != MOCRA_HTML_FORM_NAME && length >= 4 && !has_special(load_few(data, length))) {
+        return length;
     }
 #endif
     if (form != MOCRA_HTML_FORM_NAME) {

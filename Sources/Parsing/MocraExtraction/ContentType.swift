@@ -87,8 +87,6 @@ package struct ContentType: Sendable, Equatable {
     /// `type/subtype` in lower case, or nil when it is not two tokens around one slash.
     private static func essence(of bytes: Span<UInt8>) -> String? {
         var slashes = 0
-        var text: [UInt8] = []
-        text.reserveCapacity(bytes.count)
         for index in bytes.indices {
             let byte = bytes[index]
             if byte == UInt8(ascii: "/") {
@@ -97,9 +95,12 @@ package struct ContentType: Sendable, Equatable {
             } else if !isToken(byte) {
                 return nil
             }
-            text.append(ASCII.lowercased(byte))
         }
-        return slashes == 1 ? String(decoding: text, as: UTF8.self) : nil
+        guard slashes == 1 else { return nil }
+        return unsafe String(unsafeUninitializedCapacity: bytes.count) { text in
+            for index in bytes.indices { unsafe text[index] = ASCII.lowercased(bytes[index]) }
+            return bytes.count
+        }
     }
 
     /// RFC 9110 section 5.6.2, `tchar`.

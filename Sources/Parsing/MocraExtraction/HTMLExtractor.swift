@@ -93,20 +93,30 @@ private struct HTMLPage {
 
     mutating func read(_ text: UnsafeBufferPointer<UInt8>, into builder: inout PageFactsBuilder) {
         guard let data = text.baseAddress else { return }
-        var reader = unsafe mocra_html_reader()
-        unsafe mocra_html_reader_init(&reader, data, text.count)
-        unsafe reader.is_xml = isXML
+        // A reader has kilobytes of contexts, which need no zeroing.
+        unsafe withUnsafeTemporaryAllocation(of: mocra_html_reader.self, capacity: 1) { memory in
+            guard let reader = memory.baseAddress else { return }
+            unsafe mocra_html_reader_init(reader, data, text.count)
+            unsafe reader.pointee.is_xml = isXML
+            unsafe read(reader, data, into: &builder)
+        }
+    }
+
+    private mutating func read(
+        _ reader: UnsafeMutablePointer<mocra_html_reader>, _ data: UnsafePointer<UInt8>,
+        into builder: inout PageFactsBuilder
+    ) {
         var token = mocra_html_token()
         var element = MOCRA_HTML_OTHER
         var isForeign = false
         var anchor = HTMLLinkAttributes()
         while true {
-            while !builder.isTitleOpen, unsafe mocra_html_reader_skip_to_anchor(&reader, &anchor.found) {
+            while !builder.isTitleOpen, unsafe mocra_html_reader_skip_to_anchor(reader, &anchor.found) {
                 if readsLinks { unsafe refer(.a, MOCRA_HTML_WITH_HREF, anchor, data, &builder) }
             }
-            unsafe mocra_html_reader_next(&reader, &token, &element, &isForeign)
+            unsafe mocra_html_reader_next(reader, &token, &element, &isForeign)
             if token.kind == MOCRA_HTML_END { return }
-            if token.kind == MOCRA_HTML_START_TAG, unsafe reader.templates > 0 { continue }
+            if token.kind == MOCRA_HTML_START_TAG, unsafe reader.pointee.templates > 0 { continue }
             unsafe take(
                 mocra_html_link_token(token: token, element: element, is_foreign: isForeign), data, &builder)
         }

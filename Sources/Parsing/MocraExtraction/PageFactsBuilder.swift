@@ -113,6 +113,7 @@ struct PageFactsBuilder {
     /// Text inside the title; ignored elsewhere.
     mutating func text(_ bytes: Span<UInt8>) {
         guard titleState == .open else { return }
+        title.reserveCapacity(min(bytes.count, limits.titleBytesMax))
         for index in bytes.indices {
             let byte = bytes[index]
             if ASCII.isWhitespace(byte) {

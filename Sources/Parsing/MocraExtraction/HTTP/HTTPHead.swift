@@ -135,12 +135,13 @@ package enum HTTPHead {
     ) {
         let message = message.prefix(bytesMax)
         var lines: [ArraySlice<UInt8>] = []
+        lines.reserveCapacity(16)
         var start = message[offset...].prefix(4).prefix { $0 <= 0x20 || $0 >= 0x80 }.endIndex
         while start < message.count {
             let end = message[start...].firstIndex(of: 0x0A).map { $0 + 1 } ?? message.count
             var line = message[start..<end]
             start = end
-            if line == [0x0A] || line == [0x0D, 0x0A] { break }
+            if line.last == 0x0A, line.count == 1 || line.count == 2 && line.first == 0x0D { break }
             while let cr = line.dropLast(2).firstIndex(of: 0x0D) {
                 lines.append(line[...cr])
                 line = line[(cr + 1)...]
