@@ -47,6 +47,7 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
 
     /// Adds the reference at `range` of the arena. Returns about the length of its URL, or nil, adding
     /// nothing, if it is no http or https URL.
+    @inline(__always)
     func append(_ range: Range<Int>, kind: PageLink.Kind, nofollow: Bool) -> Int? {
         let arena = arena
         let plain = PlainReference(range, in: arena.span, base: plainBase)
@@ -58,6 +59,11 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
             entries.append(Entry(target: target, kind: kind, nofollow: nofollow, isRepeat: isRepeat))
             return Int(plain.prefixCount) + range.count - Int(plain.start)
         }
+        return append(parsing: range, kind: kind, nofollow: nofollow)
+    }
+
+    @inline(never)
+    private func append(parsing range: Range<Int>, kind: PageLink.Kind, nofollow: Bool) -> Int? {
         // A crawl only counts invalid references, so the error is dropped.
         guard let url = try? parse(range) else { return nil }
         entries.append(Entry(target: .resolved(UInt32(resolved.count)), kind: kind, nofollow: nofollow))

@@ -47,6 +47,7 @@ struct PlainReference: Sendable {
     var count: Int { Int(prefixCount) + Int(end - start) }
 
     /// Nil if the reference at `range` needs the URL parser.
+    @inline(__always)
     init?(_ range: Range<Int>, in arena: Span<UInt8>, base: borrowing Base) {
         let text = arena.extracting(range)
         guard text.count <= Self.bytesMax, base.fullLength <= Self.bytesMax else { return nil }
@@ -64,6 +65,7 @@ struct PlainReference: Sendable {
 
     /// How many bytes of the base the resolved URL keeps, and the offset in `text` of what follows them. Nil
     /// if the reference needs the URL parser.
+    @inline(__always)
     private static func prefix(of text: Span<UInt8>, _ base: borrowing Base) -> (count: Int, start: Int)? {
         let (slash, dot) = (UInt8(ascii: "/"), UInt8(ascii: "."))
         if text.isEmpty || text[0] == UInt8(ascii: "#") { return (base.bytes.count, 0) }

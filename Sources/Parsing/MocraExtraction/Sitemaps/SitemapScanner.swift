@@ -72,15 +72,12 @@ struct SitemapScanner: Sendable {
         while index < bytes.count {
             if state == .text {
                 // The byte that would fill the buffer is left to `append`.
-                let start: Int = index
                 let limit: Int = min(bytes.count - 1, index + Self.textBytesMax - 1 - text.count)
-                while index < limit, bytes[index] != UInt8(ascii: "<"), bytes[index] != UInt8(ascii: "&") {
-                    index += 1
-                }
-                if index > start {
-                    unsafe bytes.extracting(start..<index).withUnsafeBufferPointer {
-                        unsafe text.append(contentsOf: $0)
-                    }
+                let end: Int = bytes.extracting(first: limit).position(
+                    of: UInt8(ascii: "<"), or: UInt8(ascii: "&"), from: index)
+                if end > index {
+                    unsafe text.append(bytes: bytes.extracting(index..<end).bytes)
+                    index = end
                 }
             }
             feed(bytes[index], found)
