@@ -76,18 +76,23 @@ public struct RunCounters: Sendable, Equatable {
         statusClasses.count(status: record.status)
     }
 
+    /// Adds all but the warnings and the rules.
+    mutating func addTotals(of other: borrowing RunCounters) {
+        pages += other.pages
+        requests += other.requests
+        retries += other.retries
+        rendered += other.rendered
+        items += other.items
+        bytes += other.bytes
+        wireBytes += other.wireBytes
+        for index in 0..<6 { statusClasses[index] += other.statusClasses[index] }
+        if !other.errors.isEmpty { errors.merge(other.errors) { $0 + $1 } }
+        if !other.skips.isEmpty { skips.merge(other.skips) { $0 + $1 } }
+    }
+
     static func + (left: RunCounters, right: RunCounters) -> RunCounters {
         var sum = left
-        sum.pages += right.pages
-        sum.requests += right.requests
-        sum.retries += right.retries
-        sum.rendered += right.rendered
-        sum.items += right.items
-        sum.bytes += right.bytes
-        sum.wireBytes += right.wireBytes
-        for index in 0..<6 { sum.statusClasses[index] += right.statusClasses[index] }
-        sum.errors.merge(right.errors) { $0 + $1 }
-        sum.skips.merge(right.skips) { $0 + $1 }
+        sum.addTotals(of: right)
         if !right.warnings.isEmpty { sum.warnings.add(contentsOf: right.warnings.sorted) }
         if sum.rules.isEmpty { sum.rules = right.rules } else { sum.rules.add(contentsOf: right.rules.all) }
         return sum

@@ -1,3 +1,5 @@
+import Glibc
+
 /// Puts and deletes, applied in order and atomically by `Store.write`.
 ///
 /// Shape: one byte buffer, so a reused batch does not allocate.
@@ -147,17 +149,18 @@ package struct StoreBatch: Sendable {
         }
     }
 
-    /// Whether two changes of one table are puts or deletes of the same key.
+    /// Whether a change and a later one of its table are puts or deletes of the same key.
     private func isReplaced(_ first: Int, by second: Int) -> Bool {
+        let all = unsafe bytes.span.bytes
+        let count = unsafe all.unsafeLoadUnaligned(fromByteOffset: first + 4, as: UInt32.self)
         guard bytes[first] != Kind.deleteRange.rawValue, bytes[second] != Kind.deleteRange.rawValue,
-            bytes[first + 4..<first + 8] == bytes[second + 4..<second + 8]
+            unsafe count == all.unsafeLoadUnaligned(fromByteOffset: second + 4, as: UInt32.self)
         else { return false }
-        let count = Int(
-            unsafe bytes.span.bytes.unsafeLoadUnaligned(fromByteOffset: first + 4, as: UInt32.self))
-        // Compare from the end, where neighbouring keys usually differ.
-        return (Self.headerBytes..<Self.headerBytes + count).reversed().allSatisfy {
-            bytes[first + $0] == bytes[second + $0]
-        }
+        return unsafe all.extracting(first + Self.headerBytes..<second + Self.headerBytes + Int(count))
+            .withUnsafeBytes { keys in
+                guard let start = keys.baseAddress else { return true }
+                return unsafe memcmp(start, start + (second - first), Int(count)) == 0
+            }
     }
 
     private static func prefix(_ key: RawSpan) -> UInt64 {

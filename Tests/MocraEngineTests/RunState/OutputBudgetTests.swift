@@ -84,7 +84,7 @@ import Testing
         let (store, sink) = (MemoryStore(), Recorder(account: memory))
         var batch = StoreBatch()
         for row: UInt64 in 11...110 {
-            batch.put(.outbox, OutboxRow.key(row, nil), OutboxRow.value(items(row)))
+            OutboxRow.put(items(row), at: row, &batch)
         }
         try store.write(batch, durably: false)
         let writer = StoreWriter(store, syncMode: .fsync)

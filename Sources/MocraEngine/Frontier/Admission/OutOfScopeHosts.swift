@@ -40,8 +40,9 @@ struct OutOfScopeHosts: Sendable, Equatable {
 
     /// Counts one URL of a persistent run.
     mutating func count(_ host: Substring, _ batch: inout StoreBatch) {
-        for name in count(host) { batch.delete(.meta, Self.key(name[...])) }
-        Self.put(host, counts[String(host), default: 0], &batch)
+        let name = String(host)
+        for dropped in count(name[...]) { batch.delete(.meta, Self.key(dropped[...])) }
+        Self.put(host, counts[name, default: 0], &batch)
     }
 
     /// Stores the changes that were made in memory since an earlier copy.
@@ -72,5 +73,12 @@ struct OutOfScopeHosts: Sendable, Equatable {
         batch.put(.meta, key(host), row.bytes)
     }
 
-    private static func key(_ host: Substring) -> [UInt8] { Array("\(prefix)/\(host)".utf8) }
+    private static func key(_ host: Substring) -> [UInt8] {
+        var key: [UInt8] = []
+        key.reserveCapacity(64)
+        key += prefix.utf8
+        key.append(UInt8(ascii: "/"))
+        key += host.utf8
+        return key
+    }
 }

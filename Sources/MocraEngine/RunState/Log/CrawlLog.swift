@@ -52,7 +52,9 @@ final class CrawlLog {
         if entry.end == .retried { lastRows[place.key] = number }
         writer.removeAll()
         entry.write(to: &writer)
-        batch.put(.log, LogRow.key(number), writer.bytes)
+        let key: [1 of UInt64] = [number.bigEndian]
+        let value = writer.bytes
+        unsafe batch.put(.log, key.span.bytes, value.span.bytes)
     }
 
     func settled(_ place: StoredPlace) {

@@ -9,10 +9,10 @@ import MocraFastPath
 /// ```
 /// Earlier versions wrote the sequence alone. The items of such a row keep the ids `RUN-SEQUENCE-POSITION`.
 enum OutboxRow {
-    static func key(_ sequence: UInt64, _ source: ItemBatch.Source?) -> [UInt8] {
-        var writer = RowWriter(capacity: 25)
+    static func put(_ items: ItemBatch, at sequence: UInt64, _ batch: inout StoreBatch) {
+        var writer = RowWriter(capacity: items.lines.count + 32)
         writer.sortable(sequence)
-        if let source {
+        if let source = items.source {
             writer.sortable(source.page.high)
             writer.sortable(source.page.low)
             writer.byte(source.hasCrawlFields ? 1 : 0)
@@ -21,7 +21,13 @@ enum OutboxRow {
                 for name in route { writer.text(name) }
             }
         }
-        return writer.bytes
+        let keyBytes = writer.bytes.count
+        writer.number(items.count)
+        let lines = items.lines
+        unsafe writer.append(lines.span.bytes)
+        let row = writer.bytes
+        let all = unsafe row.span.bytes
+        batch.put(.outbox, all.extracting(first: keyBytes), all.extracting(droppingFirst: keyBytes))
     }
 
     static func read(
@@ -40,12 +46,6 @@ enum OutboxRow {
             items.source?.route = route
         }
         return (sequence, items)
-    }
-
-    static func value(_ items: ItemBatch) -> [UInt8] {
-        var writer = RowWriter(capacity: items.lines.count + 4)
-        writer.number(items.count)
-        return writer.bytes + items.lines
     }
 
     static func items(_ bytes: RawSpan) throws(RowError) -> ItemBatch {

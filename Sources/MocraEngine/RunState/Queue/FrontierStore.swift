@@ -435,7 +435,7 @@ final class FrontierStore: @unchecked Sendable {
     /// As `putItems`, for lines that do not count as items.
     func putRecords(_ items: ItemBatch, _ batch: inout StoreBatch) -> UInt64 {
         let sequence = sequences.nextOutbox(&counts)
-        batch.put(.outbox, OutboxRow.key(sequence, items.source), OutboxRow.value(items))
+        OutboxRow.put(items, at: sequence, &batch)
         return sequence
     }
 
@@ -466,21 +466,19 @@ final class FrontierStore: @unchecked Sendable {
     }
 
     /// Adds what lanes counted.
-    func add(_ delta: RunCounters, _ batch: inout StoreBatch) {
+    func add(_ delta: borrowing RunCounters, _ batch: inout StoreBatch) {
         if let merge = merge.take() { batch.append(contentsOf: merge) }
-        var delta = delta
+        counts.counters.addTotals(of: delta)
         if !delta.warnings.isEmpty {
             for warning in delta.warnings.sorted { warn(warning, &batch) }
-            delta.warnings = WarningTable()
         }
+        guard !delta.rules.isEmpty else { return }
         for rule in delta.rules.all {
             let total = counts.counters.rules.add(rule)
             batch.put(
                 .meta, RuleRow.key(total) + PartitionRows.suffix(outbox.router.partition),
                 RuleRow.value(total))
         }
-        if !delta.rules.isEmpty { delta.rules = RuleCounts() }
-        counts.counters = counts.counters + delta
     }
 
     /// Writes the rows that consecutive changes share: the counters, the hosts' logs and index, and the
