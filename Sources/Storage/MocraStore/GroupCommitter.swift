@@ -1,3 +1,4 @@
+internal import Dispatch
 import MocraFastPath
 import Synchronization
 
@@ -16,6 +17,7 @@ package final class GroupCommitter: Sendable {
     struct Job: Sendable {
         let client: CommitClient
         let work: Work
+        var timing: StoreWriter.Timing = .now
     }
 
     private struct State {
@@ -23,10 +25,36 @@ package final class GroupCommitter: Sendable {
         /// Whether the thread is working or has been woken.
         var isAwake = false
         var isEnded = false
+        /// Whether one of the jobs must not wait for more.
+        var isDue: Bool = false
+        /// Whether the thread waits for `due`, and nobody has signalled that yet.
+        var isLingering: Bool = false
+
+        /// Returns whether the thread must be woken, or its lingering ended.
+        mutating func add(_ job: Job) -> (wakes: Bool, hurries: Bool) {
+            switch job.timing {
+            case .now: isDue = true
+            case .soon: isDue = isDue || jobs.count + 1 >= GroupCommitter.lingerJobsMax
+            case .withOthers:
+                isDue = isDue || !jobs.contains { $0.timing == .soon && $0.client === job.client }
+            case .withNext: break
+            }
+            jobs.append(job)
+            return (
+                job.timing != .withNext && !exchange(&isAwake, with: true),
+                isDue && exchange(&isLingering, with: false)
+            )
+        }
     }
+
+    /// With this many jobs, a write's fixed cost is a small part of each.
+    private static let lingerJobsMax: Int = 64
 
     /// How long submissions gather when a busy crawl allows it.
     private let gatherUs: UInt32
+    /// The longest wait of a job whose timing is `soon`.
+    private let lingerMs: Int
+    private let due: DispatchSemaphore = DispatchSemaphore(value: 0)
     let mayGather = Atomic<Bool>(false)
     private let state = Mutex(State())
     /// How many jobs wait, readable without the lock.
@@ -41,10 +69,12 @@ package final class GroupCommitter: Sendable {
     /// - Parameter keptBytesMax: The most memory that the thread keeps between batches.
     package init(
         _ store: any Store, batchBytesMax: Int = 4 << 20, keptBytesMax: Int = .max, gatherUs: UInt32 = 10_000,
+        lingerMs: Int = 100,
         onFailure: @escaping @Sendable (StoreError) -> Void = { _ in }
     ) {
         precondition(batchBytesMax > 0)
         self.gatherUs = gatherUs
+        self.lingerMs = lingerMs
         rounds = CommitRounds(store, batchBytesMax: batchBytesMax, onFailure: onFailure)
         rounds.keptBytesMax = keptBytesMax
     }
@@ -52,20 +82,25 @@ package final class GroupCommitter: Sendable {
     deinit { thread.stop() }
 
     /// Queues a job. Returns false if the thread has ended.
-    ///
-    /// - Parameter isUrgent: If false, the job does not wake the thread, and may wait until another does.
-    func push(_ job: Job, isUrgent: Bool = true) -> Bool {
-        let (isTaken, wakes) = state.withLock { state in
-            if state.isEnded { return (false, false) }
-            state.jobs.append(job)
-            waiting.store(state.jobs.count, ordering: .relaxed)
-            let wakes = isUrgent && !state.isAwake
-            if wakes { state.isAwake = true }
-            return (true, wakes)
+    func push(_ job: Job) -> Bool {
+        let action = state.withLock { state -> (wakes: Bool, hurries: Bool)? in
+            if state.isEnded { return nil }
+            defer { waiting.store(state.jobs.count, ordering: .relaxed) }
+            return state.add(job)
         }
+        guard let (wakes, hurries) = action else { return false }
         // A thread that is at work looks for more before it sleeps, so only the first of many wakes it.
         if wakes { thread.post { self.work() } }
-        return isTaken
+        if hurries { due.signal() }
+        return true
+    }
+
+    func hurry() {
+        let hurries = state.withLock { state in
+            state.isDue = !state.jobs.isEmpty
+            return exchange(&state.isLingering, with: false)
+        }
+        if hurries { due.signal() }
     }
 
     private func work() {
@@ -81,24 +116,27 @@ package final class GroupCommitter: Sendable {
 
     /// Takes the waiting jobs, spinning briefly if there are none. False if the thread should sleep.
     private func take() -> Bool {
-        if takeWaiting() { return true }
-        if rounds.lookout.isDue {
-            let isFound = look()
-            rounds.lookout.ended(found: isFound)
-            if isFound, takeWaiting() { return true }
-        }
-        return state.withLock { state in
+        if waiting.load(ordering: .relaxed) == 0, rounds.lookout.isDue { rounds.lookout.ended(found: look()) }
+        let (isAwake, lingers) = state.withLock { state in
             state.isAwake = !state.jobs.isEmpty
-            swap(&state.jobs, &rounds.jobs)
-            waiting.store(0, ordering: .relaxed)
-            return state.isAwake
+            state.isLingering = state.isAwake && !state.isDue
+            return (state.isAwake, state.isLingering)
         }
+        if lingers { linger() }
+        return isAwake && takeWaiting()
+    }
+
+    private func linger() {
+        guard due.wait(timeout: .now() + .milliseconds(lingerMs)) == .timedOut else { return }
+        // A signal that is on its way must not end the next wait.
+        if !state.withLock({ exchange(&$0.isLingering, with: false) }) { due.wait() }
     }
 
     private func takeWaiting() -> Bool {
         guard waiting.load(ordering: .relaxed) > 0 else { return false }
         return state.withLock { state in
             swap(&state.jobs, &rounds.jobs)
+            state.isDue = false
             waiting.store(0, ordering: .relaxed)
             return !rounds.jobs.isEmpty
         }

@@ -13,6 +13,17 @@ package final class StoreWriter: Sendable {
     /// Receives nil, or the error that kept the changes from the disk.
     package typealias Then = @Sendable (StoreError?) -> Void
 
+    /// When a submission is written at the latest. It always shares the write of a later one that is due.
+    package enum Timing: Sendable {
+        case now
+        /// Within a tenth of a second, or once enough submissions wait.
+        case soon
+        /// With this writer's waiting `soon` submissions, or `now` if it has none.
+        case withOthers
+        /// With the thread's next write.
+        case withNext
+    }
+
     /// Submissions that all change the same rows, such as counters. Of those that follow each other in a
     /// batch, only the last is followed by `finish`, which adds these rows. If one throws, the ones directly
     /// before it fail with it, since their rows can no longer be told from its own.
@@ -61,25 +72,30 @@ package final class StoreWriter: Sendable {
     /// After a failed write, all submissions fail with the same error without being applied. Only a restart
     /// shows whether the failed batch reached the disk. After `stop` the error is `.closed`, and `then` may
     /// run on the caller's thread.
-    package func submit(in series: Series? = nil, _ apply: @escaping Apply, then: @escaping Then) {
-        if !push(.submission(apply, then, series)) { then(.closed(path: committer.path)) }
+    package func submit(
+        in series: Series? = nil, timing: Timing = .now, _ apply: @escaping Apply, then: @escaping Then
+    ) {
+        if !push(.submission(apply, then, series), timing) { then(.closed(path: committer.path)) }
     }
 
     /// As `submit`, for changes that may wait for the next submission and share its write. If they fail, so
     /// does that submission.
     package func submitWithNext(_ changes: StoreBatch) {
         let work = GroupCommitter.Work.submission({ $0.append(contentsOf: changes) }, { _ in }, nil)
-        _ = committer.push(GroupCommitter.Job(client: client, work: work), isUrgent: false)
+        _ = committer.push(GroupCommitter.Job(client: client, work: work, timing: .withNext))
     }
 
     /// Lets the thread pause briefly after its next write, so that the batch after that serves more
     /// submissions with its one sync.
     package func allowGathering() { committer.mayGather.store(true, ordering: .relaxed) }
 
+    /// Makes the submissions that wait for a fuller batch due.
+    package func hurry() { committer.hurry() }
+
     /// As `submit`, and waits for the outcome.
-    package func commit(_ apply: @escaping Apply) async throws(StoreError) {
+    package func commit(timing: Timing = .now, _ apply: @escaping Apply) async throws(StoreError) {
         let error = await unsafe withUnsafeContinuation { continuation in
-            submit(apply) { unsafe continuation.resume(returning: $0) }
+            submit(timing: timing, apply) { unsafe continuation.resume(returning: $0) }
         }
         if let error { throw error }
     }
@@ -109,8 +125,9 @@ package final class StoreWriter: Sendable {
     /// This writer's totals so far. Isolation: any thread.
     package var statistics: StoreWriterStatistics { client.statistics.withLock { $0 } }
 
-    private func push(_ work: GroupCommitter.Work) -> Bool {
-        !isStopped.load(ordering: .relaxed) && committer.push(GroupCommitter.Job(client: client, work: work))
+    private func push(_ work: GroupCommitter.Work, _ timing: Timing = .now) -> Bool {
+        !isStopped.load(ordering: .relaxed)
+            && committer.push(GroupCommitter.Job(client: client, work: work, timing: timing))
     }
 }
 

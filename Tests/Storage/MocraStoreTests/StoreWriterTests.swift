@@ -170,6 +170,48 @@ private final class GatedStore: StoreWrapper {
         #expect(try store.memory.rows(.meta).count == 1)
     }
 
+    /// A writer whose `soon` submissions would outwait the test.
+    private func patientWriter(_ store: GatedStore) -> StoreWriter {
+        StoreWriter(owning: GroupCommitter(store, lingerMs: 3_600_000))
+    }
+
+    @Test func `submissions that may wait share the write of one that may not`() async throws {
+        let store = GatedStore()
+        let writer = patientWriter(store)
+        for round in 0..<3 {
+            writer.submit(timing: .soon, put(10 * round)) { _ in }
+            writer.submit(timing: .withOthers, put(10 * round + 1)) { _ in }
+            try await Task.sleep(for: .milliseconds(20))
+            #expect(store.batches.count == round)
+            try await writer.commit(put(10 * round + 2))
+        }
+        #expect(store.batches == [3, 3, 3])
+        await writer.stop()
+    }
+
+    @Test func `waiting submissions are written once they are many, hurried or stopped`() async throws {
+        let store = GatedStore()
+        let writer = patientWriter(store)
+        for number in 1..<64 { writer.submit(timing: .soon, put(number)) { _ in } }
+        try await writer.commit(timing: .soon, put(64))
+        writer.submit(timing: .soon, put(65)) { _ in }
+        writer.hurry()
+        #expect(try await eventually { store.batches.count == 2 })
+        try await writer.commit(put(66))
+        writer.submit(timing: .soon, put(67)) { _ in }
+        await writer.stop()
+        #expect(try store.batches.first == 64 && store.memory.rows(.queue).count == 67)
+    }
+
+    @Test func `a submission waits for no others unless it may, and then not forever`() async throws {
+        let (first, second) = (patientWriter(GatedStore()), StoreWriter(GatedStore(), syncMode: .fsync))
+        try await first.commit(put(1))
+        try await first.commit(timing: .withOthers, put(2))
+        try await second.commit(timing: .soon, put(3))
+        await first.stop()
+        await second.stop()
+    }
+
     @Test func afterAFailedStoreWriteAllLaterCommitsFail() async throws {
         let store = GatedStore()
         store.state.withLock { $0.failsFrom = 1 }

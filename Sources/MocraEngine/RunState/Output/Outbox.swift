@@ -31,27 +31,13 @@ final class Outbox: Sendable {
         /// Workers that wait for the backlog to shrink.
         var waiting: [CheckedContinuation<Void, Never>] = []
 
-        var hasRoom: Bool { isClosed || letsPass || isHeld || !lines.contains { $0.isFull } }
+        var hasRoom: Bool { isClosed || letsPass || isHeld || !lines.indices.contains { lines[$0].isFull } }
 
         mutating func takeWaiting() -> [CheckedContinuation<Void, Never>] {
-            guard hasRoom else { return [] }
+            guard !waiting.isEmpty, hasRoom else { return [] }
             defer { waiting = [] }
             return waiting
         }
-    }
-
-    /// The stored delivery positions of the sinks.
-    struct Position: Sendable, Equatable {
-        struct SinkCursor: Sendable, Equatable {
-            /// The last row that the sink has.
-            var sequence: UInt64
-            /// The sink's own offset after that row; nil if it cannot rewind.
-            var position: UInt64?
-        }
-
-        /// The last row that all sinks have.
-        var sequence: UInt64 = 0
-        var sinks: [String: SinkCursor] = [:]
     }
 
     static let key = Array("outbox".utf8)
@@ -394,7 +380,7 @@ final class Outbox: Sendable {
                     continue
                 }
                 if last > 0 {
-                    try await commit(last, index, hasItems: uncommitted > 0)
+                    try await commit(last, index, hasItems: uncommitted > 0, timing: .withOthers)
                     committedAt = .now()
                     await gather(index)
                 }
@@ -521,7 +507,9 @@ final class Outbox: Sendable {
     }
 
     /// Makes the sink's items durable, then stores its position.
-    private func commit(_ sequence: UInt64, _ index: Int, hasItems: Bool) async throws(EngineError) {
+    private func commit(_ sequence: UInt64, _ index: Int, hasItems: Bool, timing: StoreWriter.Timing = .now)
+        async throws(EngineError)
+    {
         var end = state.withLock { $0.position.sinks[names[index]]?.position }
         let receipts = (sinks[index] as? SinkShare)?.receipts
         var part: (number: Int, id: String)?
@@ -538,7 +526,8 @@ final class Outbox: Sendable {
             state.withLock { $0.lines[index].committed(at: .now()) }
         }
         guard let receipts else {
-            return try await write([names[index]: Position.SinkCursor(sequence: sequence, position: end)])
+            let cursor = Position.SinkCursor(sequence: sequence, position: end)
+            return try await write([names[index]: cursor], timing: timing)
         }
         if let id = part?.id {
             // After a failed commit the part stays open, until the end of the engine discards it.
@@ -551,9 +540,11 @@ final class Outbox: Sendable {
         await receipts.add(sequence, in: part?.number)
     }
 
-    private func write(_ places: [String: Position.SinkCursor]) async throws(EngineError) {
+    private func write(_ places: [String: Position.SinkCursor], timing: StoreWriter.Timing = .now)
+        async throws(EngineError)
+    {
         do throws(StoreError) {
-            try await writer.commit { [self] batch throws(StoreError) in
+            try await writer.commit(timing: timing) { [self] batch throws(StoreError) in
                 // Computed on the writer's thread, so that an older position never overwrites a newer one.
                 let (position, old, new) = state.withLock { state in
                     let before = state.position.sequence

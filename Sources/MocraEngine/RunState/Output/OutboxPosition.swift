@@ -1,4 +1,18 @@
-// The stored form of the sinks' positions.
+extension Outbox {
+    /// The stored delivery positions of the sinks.
+    struct Position: Sendable, Equatable {
+        struct SinkCursor: Sendable, Equatable {
+            /// The last row that the sink has.
+            var sequence: UInt64
+            /// The sink's own offset after that row; nil if it cannot rewind.
+            var position: UInt64?
+        }
+
+        /// The last row that all sinks have.
+        var sequence: UInt64 = 0
+        var sinks: [String: SinkCursor] = [:]
+    }
+}
 
 extension Outbox.Position {
     var bytes: [UInt8] {

@@ -13,6 +13,7 @@ struct CommitBacklog<Waiter> {
 
     /// Whether the bound is reached. A page must then `wait` before it builds its commit.
     var isFull: Bool { urls >= Self.urlsMax }
+    var isHalfFull: Bool { urls >= Self.urlsMax / 2 }
 
     mutating func wait(_ waiter: Waiter) { waiters.append(waiter) }
 

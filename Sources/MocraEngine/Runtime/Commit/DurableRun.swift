@@ -61,6 +61,9 @@ final class DurableRun: Sendable {
     /// Lets a lane's store thread pause briefly after its next write, so that one sync serves more pages.
     func allowGathering(lane: Int) { partitions.all[lane].writer.allowGathering() }
 
+    /// Makes the commits that wait in a lane's partition due.
+    func hurry(lane: Int) { partitions.all[lane].writer.hurry() }
+
     /// Runs a lane's query after the changes that were submitted to its partition before.
     func read(_ query: FrontierReader.Query, for lane: Int) {
         partitions.read(lane) { [self] frontier in
@@ -94,9 +97,9 @@ final class DurableRun: Sendable {
     /// Commits a page with everything that it led to. Other partitions may apply their share after the
     /// returned `CommitEnd` has completed, so an error there ends the run.
     @inline(never)
-    func complete(_ page: PageCommit) -> CommitEnd<Void> {
+    func complete(_ page: PageCommit, timing: StoreWriter.Timing) -> CommitEnd<Void> {
         let (owner, end) = (owner(of: page.candidate), CommitEnd<Void>())
-        partitions.submit(to: owner, isPage: true) { frontier, batch throws(StoreError) in
+        partitions.submit(to: owner, isPage: true, timing: timing) { frontier, batch throws(StoreError) in
             try page.apply(to: frontier, &batch)
         } then: { [self] result in
             guard case .success = result else { return end.tell(result) }

@@ -3,6 +3,9 @@ import MocraFastPath
 /// The commit path of a run with a store. Work counts only once it is committed, and new URLs reach their
 /// lane from the store.
 final class PersistentCommitPath: CommitPath {
+    /// With fewer queued URLs, a host may soon need the links of its last pages.
+    private static let hostBacklogMin: Int = 64
+
     private let context: RunContext
     private let index: Int
     private let lane: any DownloadLane
@@ -62,7 +65,7 @@ final class PersistentCommitPath: CommitPath {
                 waiting: load.admission.process.commitWaits, fetching: statistics.inFlight,
                 lanes: context.limits.laneCount, at: .now())
             defer { load.admission.process.commitWaits -= 1 }
-            try await durable.complete(commit).wait(on: lane.taskExecutor)
+            try await durable.complete(commit, timing: timing(of: commit, page)).wait(on: lane.taskExecutor)
             backlog.add(-urlCount)?.resume(())
             endSpan?(false)
         } catch {
@@ -181,14 +184,31 @@ final class PersistentCommitPath: CommitPath {
         commit.excluded = candidates.excluded.map { ($0, .filter) }
         commit.outside = candidates.outside?.drafts ?? []
         if page.next == nil { commit.alias = context.urlRules.ownership.plainIdentity(of: entry.payload) }
-        if context.lifeCycle.gathersCommits(
-            backlog: min(queue.frontier.ledger.queued, context.limits.workersMax))
-        {
-            durable.allowGathering(lane: index)
-        }
+        if gathersCommits { durable.allowGathering(lane: index) }
         // The output's memory is freed before the wait, and the next page reuses it while it is still cached.
         page.output = NodeOutput()
         return commit
+    }
+
+    private var gathersCommits: Bool {
+        context.lifeCycle.gathersCommits(
+            backlog: min(queue.frontier.ledger.queued, context.limits.workersMax))
+    }
+
+    /// A commit may wait for others if the lane stays busy meanwhile, and nothing but its own worker waits
+    /// for it. Its links then only join the end of a long queue. A shard's commits wait anyway.
+    private func timing(of commit: PageCommit, _ page: Attempt) -> StoreWriter.Timing {
+        let isBusy =
+            gathersCommits && context.lifeCycle.handover == nil && !control.isStopping
+            && load.admission.process.load.cause == nil && !backlog.isHalfFull
+            && queue.frontier.hosts[page.entry.host].waitingCount >= Self.hostBacklogMin
+        guard isBusy, context.limits.frontier.ordersByDepth, context.politeness.weights == nil else {
+            return .now
+        }
+        let isAwaited =
+            page.participant != nil || page.entry.holdsSession || page.onDiscovery != nil
+            || !commit.routed.isEmpty || commit.effects.found.contains { $0.refusal == nil }
+        return isAwaited ? .now : .soon
     }
 
     private func links(of page: Attempt, _ lineages: RequestLineages) -> FoundRequests {

@@ -103,13 +103,14 @@ final class StorePartitions: Sendable {
     ///
     /// - Parameter isPage: Whether the change leaves `FrontierStore.flush` to its series.
     func submit<Value: Sendable>(
-        to index: Int, isPage: Bool = false, _ change: @escaping Change<Value>,
-        then: @escaping @Sendable (Result<Value, StoreError>) -> Void
+        to index: Int, isPage: Bool = false, timing: StoreWriter.Timing = .now,
+        _ change: @escaping Change<Value>, then: @escaping @Sendable (Result<Value, StoreError>) -> Void
     ) {
         let frontier = all[index].frontier
         let applied = Box<(value: Value, growth: Int, stored: StoredURLs)>()
         whenOpen { [self] in
-            all[index].writer.submit(in: isPage ? all[index].pages : nil) { batch throws(StoreError) in
+            all[index].writer.submit(in: isPage ? all[index].pages : nil, timing: timing) {
+                batch throws(StoreError) in
                 let before = frontier.fetchableCount
                 let value = try self.apply(change, frontier, &batch)
                 let stored = exchange(&frontier.unannounced, with: StoredURLs())

@@ -14,6 +14,8 @@ struct RoutedInputs: Sendable {
     /// Inputs that were dropped because their loop reached its iteration limit.
     var overLoopLimit = 0
 
+    var isEmpty: Bool { inputs.isEmpty && parts.isEmpty && followers.isEmpty && held.isEmpty }
+
     fileprivate mutating func reject(_ message: String, _ page: PendingRequest) {
         errors.append(StepError(url: page.request.url, message: message))
     }
