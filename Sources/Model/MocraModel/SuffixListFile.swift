@@ -77,7 +77,17 @@ package struct SuffixListFile: Sendable {
     }
 
     private static func has(_ mark: String, in text: [UInt8]) -> Bool {
-        unsafe strstr(text + [0], mark) != nil
+        guard let first = mark.utf8.first else { return true }
+        return unsafe text.withUnsafeBytes { bytes in
+            guard let base = bytes.baseAddress else { return false }
+            var start: Int = 0
+            while let found = unsafe memchr(base + start, Int32(first), bytes.count - start) {
+                start = unsafe UnsafeRawPointer(found) - base
+                if unsafe bytes[start...].starts(with: mark.utf8) { return true }
+                start += 1
+            }
+            return false
+        }
     }
 
     private static func day(_ seconds: Int) -> String {

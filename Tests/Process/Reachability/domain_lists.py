@@ -32,6 +32,18 @@ def crawl_shops(web):
     return len(web.pages())
 
 
+def test_a_suffix_list_applies_under_each_of_its_top_level_domains(lab, name_list):
+    # Under a suffix, each shop is a domain with a budget of its own.
+    pages = {"mall.test": 2, "mall.example": 2, "mall.xn--p1ai": 2, "mall.other": 1}
+    pages |= {"a.wild.test": 2, "own.wild.test": 1}
+    shops = [f"shop{number}.{parent}" for parent in pages for number in range(2)]
+    web = Web(lab, shops, flat(5))
+    name_list("mall.test\n  mall.example mall.other\n\nmall.рф\n*.wild.test\n!own.wild.test")
+    web.crawl(*map(web.url, shops), "--state", "state", *budget(1))
+    fetched = [host.partition(".")[2] for host, path in web.requests if path != "/robots.txt"]
+    assert {parent: fetched.count(parent) for parent in pages} == pages
+
+
 def test_a_resume_keeps_its_suffix_list_and_a_new_crawl_takes_the_next(lab, name_list):
     web = Web(lab, SHOPS, flat(5))
     name_list("mall.test")

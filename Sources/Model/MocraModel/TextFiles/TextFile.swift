@@ -1,4 +1,5 @@
 // The one reader for text files that users save: seed lists, cookies, proxies, keys and secrets.
+import MocraFastPath
 
 /// Why a text file cannot be used. Never quotes the file's content.
 package struct TextFileError: Error, Sendable, Equatable, CustomStringConvertible {
@@ -61,7 +62,7 @@ package struct TextFile: Sendable {
     package init(path: String, bytesMax: Int = 16 << 20) throws(TextFileError) {
         self.path = path
         bytes = try TextReader(path: path, bytesMax: bytesMax).read(countMin: .max)
-        if (try? UTF8Span(validating: bytes.span)) == nil { try requireUnicode(entries) }
+        if !isUTF8(bytes.span) { try requireUnicode(entries) }
     }
 
     /// For text from a server, whose invalid bytes become U+FFFD.
