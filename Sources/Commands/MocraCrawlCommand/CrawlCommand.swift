@@ -5,7 +5,7 @@ internal import Glibc
 internal import MocraEngine
 internal import MocraFastPath
 
-package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
+package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained, CustomReflectable {
     package static let configuration = CommandConfiguration(
         commandName: "crawl",
         abstract: "Crawl sites and write one item per fetched URL.",
@@ -50,6 +50,22 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     @OptionGroup(title: "Reporting") var metricsOptions: MetricsOptions
     /// The options of the `--job` file.
     var filePlan: CrawlPlan?
+
+    /// The properties above, as the parser finds them. The default mirror would look up each group's type by
+    /// its name, and for each, Swift's runtime would read all the program's conformance records.
+    package var customMirror: Mirror {
+        Mirror(
+            self,
+            children: [
+                "urls": _urls, "seeds": _seeds, "spiderOptions": _spiderOptions, "scope": _scope,
+                "patterns": _patterns, "items": _items, "contentOptions": _contentOptions,
+                "fileOptions": _fileOptions, "storage": _storage, "politeness": _politeness,
+                "session": _session, "pages": _pages, "connection": _connection, "threads": _threads,
+                "cacheOptions": _cacheOptions, "schedule": _schedule, "changeOptions": _changeOptions,
+                "jobOptions": _jobOptions, "reporting": _reporting, "metricsOptions": _metricsOptions,
+                "filePlan": filePlan as Any,
+            ])
+    }
 
     package static let commonOptions = [
         "--output", "--from", "--list", "--module", "--content", "--select", "--depth", "--max-pages",

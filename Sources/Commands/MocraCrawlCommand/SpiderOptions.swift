@@ -209,7 +209,7 @@ extension CrawlPlan {
         let (own, defaults) = (configuration.politeness, EngineConfiguration().politeness)
         let settings = try loadedSpider()?.settings ?? []
         let changes = [
-            ("--robots", "politeness.robots", "\(own.robots)", own.robots != defaults.robots),
+            ("--robots", "politeness.robots", own.robots.rawValue, own.robots != defaults.robots),
             ("--delay", "politeness.delay_ms", "\(own.delayMs)", own.delayMs < defaults.delayMs),
             (
                 "--concurrency", "politeness.per_host_concurrency", "\(own.perHostConcurrency)",

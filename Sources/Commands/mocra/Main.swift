@@ -33,10 +33,14 @@ struct Mocra: AsyncParsableCommand {
     /// The subcommand that the first argument names, if any. Only it is given to the parser, because
     /// inspecting all commands would take a sixth of a short command's time.
     private static var namedCommand: (any ParsableCommand.Type)? {
-        let name = CommandLine.arguments.dropFirst().first
-        return groups.lazy.flatMap(\.subcommands).first {
-            name != nil && $0.configuration.commandName == name
+        guard CommandLine.arguments.count > 1 else { return nil }
+        let name: String = CommandLine.arguments[1]
+        for group in groups {
+            for command in group.subcommands where command.configuration.commandName == name {
+                return command
+            }
         }
+        return nil
     }
 
     private static let groups: [CommandGroup] = [

@@ -37,13 +37,13 @@ struct ErasedNode: Sendable {
     init<N: Node>(_ node: N) {
         key = N.key
         type = ObjectIdentifier(N.self)
-        inputType = String(describing: N.Input.self)
+        inputType = "\(N.Input.self)"
         takesNoInput = N.Input.self == NoInput.self
         bodyBytesMax = N.bodyBytesMax
         lapsMax = N.lapsMax
         sinks = N.sinks
         itemKey = N.itemKey
-        join = (N.self as? any JoiningNode.Type).map { JoinForm($0) }
+        join = takesNoInput ? nil : (N.self as? any JoiningNode.Type).map { JoinForm($0) }
         takes = { $0 is N.Input }
         encode = { input in try MessagePackEncoder(.standard).encode(try Self.input(input, of: N.self)) }
         decode = { bytes in try MessagePackDecoder(.standard).decode(N.Input.self, from: bytes) }
@@ -53,8 +53,10 @@ struct ErasedNode: Sendable {
         }
         if let node = node as? any SitemapReadingNode, node.readsSitemaps { sitemapReader = node }
         if let page = node as? SitePage { readsTree = page.readsTree }
-        if let node = node as? any StreamingNode { stream = Self.stream(node) }
-        external = node as? any ExternalNode
+        if let node = node as? any StreamingNode {
+            stream = Self.stream(node)
+            external = node as? any ExternalNode
+        }
         parse = { response, context in try await node.parse(response, context) }
         handleStatus = { response, context in try await node.handleStatus(response, context) }
         handleFailure = { failure, request, context in

@@ -31,7 +31,7 @@ public protocol Sink: Sendable {
 
 extension Sink {
     /// The type's name.
-    public var name: String { String(describing: Self.self) }
+    public var name: String { "\(Self.self)" }
 
     /// The default makes nothing durable, and returns no position.
     public func commit() async throws(SinkError) -> UInt64? { nil }

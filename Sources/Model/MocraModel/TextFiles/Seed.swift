@@ -32,8 +32,10 @@ package struct Seed: Sendable, Hashable {
 package struct BareDomains: Sendable {
     private let urls: Set<WebURL>
 
-    package init(_ seeds: some Sequence<Seed> = EmptyCollection()) {
-        urls = Set(seeds.lazy.filter(\.isBareDomain).map(\.url))
+    package init(_ seeds: some Sequence<Seed> = [Seed]()) {
+        var urls: Set<WebURL> = []
+        for seed in seeds where seed.isBareDomain { urls.insert(seed.url) }
+        self.urls = urls
     }
 
     /// Marks the requests for these seeds, and those that look for their sitemaps in robots.txt.

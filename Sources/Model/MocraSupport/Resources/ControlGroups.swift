@@ -10,7 +10,7 @@ enum ControlGroups {
     ///
     /// - Parameter read: Returns a file's text, or nil if it is missing.
     static func directories(of controller: Substring, read: (String) -> String?) -> [Directory] {
-        (read("/proc/self/cgroup") ?? "").split(separator: "\n").flatMap { membership -> [Directory] in
+        (read("/proc/self/cgroup") ?? "").kernelLines.flatMap { membership -> [Directory] in
             // A line is `id:controllers:path`.
             let fields = membership.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
             guard fields.count == 3 else { return [] }
@@ -23,4 +23,9 @@ enum ControlGroups {
             }
         }
     }
+}
+
+extension String {
+    /// The lines of a file in /proc or /sys. Splitting by `Character` would cost a short command much more.
+    var kernelLines: [Substring] { utf8.split(separator: UInt8(ascii: "\n")).map { Substring($0) } }
 }

@@ -18,7 +18,7 @@ package enum ProcessorCount {
 
     private static func affinity(status: String) -> Int? {
         let label = "Cpus_allowed:"
-        return status.split(separator: "\n").first { $0.hasPrefix(label) }?.dropFirst(label.count)
+        return status.kernelLines.first { $0.hasPrefix(label) }?.dropFirst(label.count)
             .reduce(0) { $0 + ($1.hexDigitValue?.nonzeroBitCount ?? 0) }
     }
 

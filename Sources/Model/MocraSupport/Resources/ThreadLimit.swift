@@ -16,7 +16,7 @@ enum ThreadLimit {
         }
         let label = "Max processes"
         if !isRoot,
-            let line = read("/proc/self/limits")?.split(separator: "\n").first(where: { $0.hasPrefix(label) })
+            let line = read("/proc/self/limits")?.kernelLines.first(where: { $0.hasPrefix(label) })
         {
             limits.append(String(line.dropFirst(label.count).drop(while: \.isWhitespace)))
         }

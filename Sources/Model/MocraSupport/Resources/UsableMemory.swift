@@ -46,7 +46,7 @@ package enum UsableMemory {
 
     /// The number on the line that starts with `label`.
     private static func number(_ label: String, in text: String?) -> Int? {
-        let line = text?.split(separator: "\n").first { $0.hasPrefix(label + " ") }
+        let line = text?.kernelLines.first { $0.hasPrefix(label + " ") }
         return line?.split(separator: " ").dropFirst().first.flatMap { Int($0) }
     }
 
