@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Counts the instructions of a crawl of one page, and of each further page of a site, with callgrind."""
+"""Counts the instructions of a crawl of one page, and of each further URL of a site, with callgrind."""
 
 import argparse
 import re
@@ -35,7 +35,7 @@ def count(mocra: Path, root: Path, flags: list[str], profile: Path | None) -> tu
 def counts(
     mocra: Path, root: Path, jobs: Iterable[str], keep: Path | None = None
 ) -> Iterator[tuple[str, int]]:
-    """Yields the title and the instructions of the start, and then of one page of each job."""
+    """Yields the title and the instructions of the start, and then of one URL in each job."""
     clients.require(["valgrind"])
     start, _ = count(mocra, root, ["--max-pages=1"], keep and keep / "start")
     yield "A crawl of one page", start
@@ -43,7 +43,7 @@ def counts(
         total, rows = count(mocra, root, JOBS[job].flags, keep and keep / job)
         if rows < 2:
             raise origin.Failure(f"{root}/index.html links to no other page")
-        yield f"{JOBS[job].title}, per further page", (total - start) // (rows - 1)
+        yield f"{JOBS[job].title}, per further URL", (total - start) // (rows - 1)
 
 
 def main() -> None:

@@ -19,6 +19,7 @@ ROWS = "rows.jsonl"
 NGINX_CONFIGURATION = """
 daemon off;
 master_process off;
+user root root;
 error_log stderr crit;
 pid nginx.pid;
 events {{}}
