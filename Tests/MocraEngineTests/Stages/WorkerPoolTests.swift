@@ -1,35 +1,42 @@
-import TestSupport
 import Testing
 
 @testable import MocraEngine
 
 @Suite struct WorkerPoolTests {
-    /// Whether one of the pool's two workers runs again, if `event` happens just before it parks.
-    private func resumes(after event: (inout WorkerPool) -> Void) async throws -> Bool {
-        var started = WorkerPool(limit: 2)
-        for _ in 0..<2 { started.wake { _ in Task {} } }
-        let retires = started.retires(0)
-        try #require(!retires)
-        event(&started)
-        let (pool, isResumed) = (Locked(started), Locked(false))
-        Task {
-            unsafe await withUnsafeContinuation { continuation in
-                pool.update { unsafe $0.park(.init(continuation: continuation)) }
-            }
-            isResumed.set(true)
+    /// The number of the worker that a wake starts, if any.
+    private func wake(_ pool: inout WorkerPool) -> Int? {
+        var started: Int?
+        pool.wake { number in
+            started = number
+            return Task {}
         }
-        return try await eventually { isResumed.value }
+        return started
     }
 
-    @Test func `an idle worker task exits once the last busy worker of its pool has ended`() async throws {
-        #expect(try await resumes { pool in _ = pool.retires(1) })
+    @Test func `several events start one worker, which may then start the next`() {
+        var pool = WorkerPool(limit: 4)
+        #expect([wake(&pool), wake(&pool)] == [0, nil])
+        pool.woke()
+        #expect(wake(&pool) == 1)
     }
 
-    @Test func `an idle worker task stops waiting once its pool is cancelled`() async throws {
-        #expect(try await resumes { $0.cancelAll() })
+    @Test func `a full pool starts a worker only once another has ended or streams`() {
+        var pool = WorkerPool(limit: 1)
+        #expect(wake(&pool) == 0)
+        pool.woke()
+        #expect(wake(&pool) == nil)
+        pool.remove(0)
+        #expect(wake(&pool) == 0)
+        pool.woke()
+        pool.streamingCount += 1
+        #expect(wake(&pool) == 1)
     }
 
-    @Test func `an idle worker task does not miss work that arrived while its pool was full`() async throws {
-        #expect(try await resumes { pool in pool.wake { _ in Task {} } })
+    @Test func `an abandoned worker frees its place, but keeps its number`() {
+        var pool = WorkerPool(limit: 1)
+        #expect(wake(&pool) == 0)
+        pool.woke()
+        pool.abandon(0, parserThreadOf: nil)
+        #expect(wake(&pool) == 1)
     }
 }

@@ -3,7 +3,7 @@ import MocraFastPath
 /// Schedules the work for the hosts that one I/O loop owns, on that loop's thread.
 ///
 /// Workers take the next job from the frontier or the input queue, and hand its result to the commit path.
-/// There is no task per request and no lock: other lanes send messages.
+/// There is no lock: other lanes send messages.
 @safe actor CrawlLane {
     /// What a worker does next.
     private enum Job {
@@ -127,11 +127,7 @@ import MocraFastPath
         hostAlarm.cancel()
         bottlenecks.alarm.cancel()
         calls.deadlines.beginClosing()
-        if !load.workers.isEmpty {
-            unsafe await withUnsafeContinuation {
-                unsafe load.workers.notifyWhenEmpty(.init(continuation: $0))
-            }
-        }
+        if !load.workers.isEmpty { await Awaiter<Void>.wait { load.workers.notifyWhenEmpty($0) } }
         calls.deadlines.cancelAlarm()
         control.disconnectPeers()
         queue.close()
@@ -143,9 +139,7 @@ import MocraFastPath
     /// Wakes a worker if there is something to do. Call it after every event that may have brought work.
     @inline(never)
     func pump() {
-        pageHosts()
-        helpers.slots.admitWaiters()
-        tellServed()
+        prepareToSchedule()
         if let hold = load.admission.hold(facts, at: .now()) {
             // The window wakes the lanes in turn, so only one with work may join its queue.
             if hold.reason != .window || hasWork() { wait(for: hold) }
@@ -155,6 +149,13 @@ import MocraFastPath
         load.workers.wake { number in
             Task { await LaneWorker.$number.withValue(number) { await self.work(number) } }
         }
+    }
+
+    /// Acts on the slots and hosts that earlier events have freed.
+    private func prepareToSchedule() {
+        pageHosts()
+        helpers.slots.admitWaiters()
+        tellServed()
     }
 
     private func pageHosts() { if !control.isStopping { queue.pageHosts(statistics) } }
@@ -216,31 +217,26 @@ import MocraFastPath
     }
 
     private func work(_ number: Int) async {
+        load.workers.woke()
         while true {
             preconditionIsolated()
-            if let job = nextJob() {
-                // Several jobs may have become ready at once, so wake another worker.
+            guard let job = nextJob() else { return load.workers.remove(number) }
+            // Several jobs may have become ready at once, so wake another worker.
+            pump()
+            await perform(job)
+            if let module = load.workers.takeAbandoned(number) {
+                if let module { context.errorWatch.gaveThreadBack(module: module) }
+                return pump()
+            }
+            if reachability.needsWatcher {
                 pump()
-                await perform(job)
-                if let module = load.workers.takeAbandoned(number) {
-                    if let module { context.errorWatch.gaveThreadBack(module: module) }
-                    return
-                }
-                if reachability.needsWatcher { await reachability.waitForRecovery() }
-                jobsDone &+= 1
-                if jobsDone == 0, !queue.isLedgerRight() {
-                    context.coordinator.end(.failed(.ledger(queue.frontier.ledger)))
-                }
-                context.coordinator.ended()
-                continue
+                await reachability.waitForRecovery()
             }
-            if control.isClosing { return load.workers.remove(number) }
-            if load.workers.retires(number) { return }
-            // Without a preference the worker would resume by way of the global pool.
-            await withTaskExecutorPreference(lane.taskExecutor) {
-                unsafe await withUnsafeContinuation { unsafe load.workers.park(.init(continuation: $0)) }
-                load.workers.resumed()
+            jobsDone &+= 1
+            if jobsDone == 0, !queue.isLedgerRight() {
+                context.coordinator.end(.failed(.ledger(queue.frontier.ledger)))
             }
+            context.coordinator.ended()
         }
     }
 
@@ -251,9 +247,7 @@ import MocraFastPath
         switch job {
         case .generate(let input): return await helpers.generator.generate(input)
         case .robots(let ticket): return await helpers.robots.fetch(ticket)
-        case .lookup(let url, let host):
-            await reachability.lookUp(url, host: host)
-            return pump()
+        case .lookup(let url, let host): return await reachability.lookUp(url, host: host)
         case .page(let id, let turn):
             queue.stored?.takeShorterPath(to: id, &queue.frontier)
             page = attempt(id)
@@ -269,7 +263,6 @@ import MocraFastPath
             verdict = await helpers.failures.giveUp(page, failure, wasTried: true)
         }
         await helpers.pages.finish(page, verdict)
-        pump()
     }
 
     @inline(never)
@@ -282,6 +275,7 @@ import MocraFastPath
     /// The next job, which counts as active. Nil if there is none now.
     @inline(never)
     private func nextJob() -> Job? {
+        prepareToSchedule()
         var facts = facts
         facts.busyWorkers -= 1
         if let hold = load.admission.hold(facts, at: .now()) {
@@ -353,6 +347,7 @@ import MocraFastPath
             case .lookup(let url, let host): return .lookup(url, host: host)
             case .wait(let instant):
                 hostAlarm.set(at: instant)
+                bottlenecks.start()
                 return nil
             case .idle: return nil
             }

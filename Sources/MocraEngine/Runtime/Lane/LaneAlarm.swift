@@ -6,22 +6,29 @@ struct LaneAlarm {
     var action: @Sendable () -> Void = {}
 
     private let lane: any DownloadLane
-    private var pending: (at: LoopInstant, handle: any Sendable)?
+    /// Both are nil unless it is set.
+    private var due: LoopInstant?
+    private var handle: (any Sendable)?
 
     init(_ lane: any DownloadLane) { self.lane = lane }
 
-    var isSet: Bool { pending != nil }
+    var isSet: Bool { due != nil }
 
     mutating func set(at instant: LoopInstant) {
-        if let pending, pending.at <= instant { return }
+        if let due, due <= instant { return }
         cancel()
-        pending = (instant, lane.setAlarm(at: instant, action))
+        due = instant
+        handle = lane.setAlarm(at: instant, action)
     }
 
-    mutating func fired() { pending = nil }
+    mutating func fired() {
+        due = nil
+        handle = nil
+    }
 
     mutating func cancel() {
-        if let pending = pending.take() { lane.cancel(erased: pending.handle) }
+        due = nil
+        if let handle = handle.take() { lane.cancel(erased: handle) }
     }
 }
 

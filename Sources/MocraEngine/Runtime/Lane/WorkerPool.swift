@@ -1,90 +1,53 @@
 import MocraFastPath
 
-/// The tasks of one lane. Workers are made on demand, and park while others are busy. An idle lane has none.
+/// The tasks of one lane. A worker starts when there is a job, and ends when it finds no further one. That
+/// costs less than parking it, which takes three turns on the loop's executors.
 ///
 /// Isolation: the lane that owns it.
 struct WorkerPool {
-    /// A suspended task. A checked continuation would allocate.
-    @safe struct Waiter {
-        let continuation: UnsafeContinuation<Void, Never>
-
-        fileprivate func resume() { unsafe continuation.resume() }
-    }
-
     /// Workers that wait in a streaming step or a seed feed. They do not count towards the limit.
     var streamingCount = 0
 
     private let limit: Int
-    private var tasks: [Int: Task<Void, Never>] = [:]
-    private var nextNumber = 0
+    /// By number.
+    private var tasks: [Task<Void, Never>?] = []
+    private var count: Int = 0
     private var freeNumbers: [Int] = []
-    private var parked: [Waiter] = []
-    /// Workers that are neither parked nor about to resume.
-    private var runningCount = 0
-    /// The running workers that are about to call `park`.
-    private var parkingCount = 0
+    /// Whether the worker of the last `wake` has yet to look for a job.
+    private var isWaking: Bool = false
     /// Workers whose module missed its deadline, with that module if it occupies a parser thread.
     private var abandoned: [Int: Int?] = [:]
-    private var closer: Waiter?
-    private var isClosed = false
-    /// Work arrived while all workers were running, and no more could be started.
-    private var hasMissedWake = false
+    private var closer: Awaiter<Void>?
 
     init(limit: Int) { self.limit = limit }
 
     /// The workers that have a job, or are looking for one.
-    var busyCount: Int { runningCount - parkingCount - streamingCount }
+    var busyCount: Int { count - streamingCount }
 
-    /// Resumes a parked worker. If all are running and the limit allows, calls `start` for a new one.
-    mutating func wake(orStart start: (_ number: Int) -> Task<Void, Never>) {
-        if let worker = parked.popLast() { return worker.resume() }
-        guard runningCount == tasks.count else { return }
-        guard tasks.count - streamingCount < limit else {
-            hasMissedWake = true
-            return
-        }
+    /// Calls `start` for a new worker, unless the pool is full or one is on its way. That worker must call
+    /// `woke`, and wake the next if it gets a job.
+    mutating func wake(_ start: (_ number: Int) -> Task<Void, Never>) {
+        guard !isWaking, busyCount < limit else { return }
+        isWaking = true
         add(start)
     }
 
+    mutating func woke() { isWaking = false }
+
     /// Starts a worker, whatever the limit.
     mutating func add(_ start: (_ number: Int) -> Task<Void, Never>) {
-        // It counts as running from now on, so that one event makes one worker.
-        runningCount += 1
-        let number = freeNumbers.popLast() ?? nextNumber
-        if number == nextNumber { nextNumber += 1 }
+        count += 1
+        let number = freeNumbers.popLast() ?? tasks.count
+        if number == tasks.count { tasks.append(nil) }
         tasks[number] = start(number)
     }
 
-    /// A worker has found no job. Returns true if it is to end, because no other one is busy: it then wakes
-    /// the next to do the same. Otherwise it calls `park`.
-    mutating func retires(_ number: Int) -> Bool {
-        guard runningCount - parkingCount == 1 else {
-            parkingCount += 1
-            return false
-        }
-        remove(number)
-        if let worker = parked.popLast() { worker.resume() } else if parkingCount > 0 { hasMissedWake = true }
-        return true
-    }
-
-    /// Parks an idle worker, which must call `resumed` when it runs again.
-    ///
-    /// A worker suspends on its way here, so it is resumed at once if it may have missed work or the close.
-    mutating func park(_ worker: Waiter) {
-        runningCount -= 1
-        parkingCount -= 1
-        if isClosed || hasMissedWake { worker.resume() } else { parked.append(worker) }
-        hasMissedWake = false
-    }
-
-    mutating func resumed() { runningCount += 1 }
-
-    /// A running worker has ended.
+    /// A worker has ended.
     mutating func remove(_ number: Int) {
-        runningCount -= 1
+        count -= 1
         tasks[number] = nil
         if abandoned[number] == nil { freeNumbers.append(number) }
-        if tasks.isEmpty { closer.take()?.resume() }
+        if isEmpty { closer.take()?.resume(()) }
     }
 
     // MARK: Hung modules
@@ -107,16 +70,10 @@ struct WorkerPool {
 
     // MARK: Closing
 
-    var isEmpty: Bool { tasks.isEmpty }
+    var isEmpty: Bool { count == 0 }
 
-    /// Cancels all workers, and resumes the parked ones so that they can end.
-    mutating func cancelAll() {
-        isClosed = true
-        for task in tasks.values { task.cancel() }
-        for worker in parked { worker.resume() }
-        parked = []
-    }
+    func cancelAll() { for task in tasks { task?.cancel() } }
 
     /// Resumes `waiter` when the last worker has ended or was abandoned. The pool must not be empty.
-    mutating func notifyWhenEmpty(_ waiter: Waiter) { closer = waiter }
+    mutating func notifyWhenEmpty(_ waiter: Awaiter<Void>) { closer = waiter }
 }

@@ -43,7 +43,9 @@ final class PageProcessor {
     ///
     /// - Parameter turn: When its module's rate limit lets it begin, which is soon. Nil for now.
     func crawl(_ attempt: Attempt, at turn: LoopInstant?) async -> Verdict {
-        guard await pageFetcher.enterModuleLimits(attempt, at: turn) else { return .putBack() }
+        if turn != nil || context.modules[attempt.module].places != nil {
+            guard await pageFetcher.enterModuleLimits(attempt, at: turn) else { return .putBack() }
+        }
         if let verdict = await pipeline.prepare(attempt) {
             pageFetcher.leaveModuleLimits(attempt)
             return verdict

@@ -86,7 +86,7 @@ final class StepRunner {
         if let failure = output.failure {
             attempt.next = failure.stored(in: attempt.entry.payload, of: context.modules[attempt.module])
         }
-        attempt.output = output
+        attempt.output = consume output
         return .commit
     }
 
