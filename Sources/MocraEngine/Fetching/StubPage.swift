@@ -8,6 +8,8 @@ struct StubPage: Sendable, Equatable {
     /// "Loading".
     static let noticeBytesMax = 200
     private static let blankBytesMax = 16
+    /// The length of the shortest word that it looks for.
+    private static let wordBytesMin: Int = 6
 
     private(set) var hasScript = false
     private(set) var hasRefresh = false
@@ -26,13 +28,13 @@ struct StubPage: Sendable, Equatable {
                 index = element(body, at: index + 1)
                 continue
             }
-            let start = index
+            let (start, before) = (index, textBytes)
             while index < body.count, body[index] != UInt8(ascii: "<") {
                 if !ASCII.isWhitespace(body[index]) { textBytes += 1 }
                 guard textBytes <= textBytesMax else { return nil }
                 index += 1
             }
-            read(body.extracting(start..<index))
+            if textBytes - before >= Self.wordBytesMin { read(body.extracting(start..<index)) }
         }
     }
 
@@ -43,42 +45,51 @@ struct StubPage: Sendable, Equatable {
 
     /// Returns the position after the tag, or at the end tag if the element's content is not visible.
     private mutating func element(_ body: Span<UInt8>, at name: Int) -> Int {
-        if body.hasPrefix(ignoringCase: "!--", at: name) { return Self.find("-->", in: body, from: name) + 3 }
-        let end = Self.find(">", in: body, from: name)
+        let end = body.position(of: ">", from: name)
+        guard name < end else { return end + 1 }
         let tag = body.extracting(name..<end)
-        if tag.hasPrefix(ignoringCase: "script") {
+        switch Unicode.Scalar(ASCII.lowercased(tag[0])) {
+        case "!" where tag.hasPrefix(ignoringCase: "!--"): return Self.find("-->", in: body, from: name) + 3
+        case "s" where tag.hasPrefix(ignoringCase: "script"):
             if !tag.contains(ignoringCase: "json") { hasScript = true }
             return Self.find("</script", in: body, from: end)
-        }
-        if tag.hasPrefix(ignoringCase: "style") { return Self.find("</style", in: body, from: end) }
-        if tag.hasPrefix(ignoringCase: "title") { return Self.find("</title", in: body, from: end) }
-        if tag.hasPrefix(ignoringCase: "noscript") {
+        case "s" where tag.hasPrefix(ignoringCase: "style"): return Self.find("</style", in: body, from: end)
+        case "t" where tag.hasPrefix(ignoringCase: "title"): return Self.find("</title", in: body, from: end)
+        case "n" where tag.hasPrefix(ignoringCase: "noscript"):
             let close = Self.find("</noscript", in: body, from: end)
             read(body.extracting(end..<close))
             return close
-        }
-        if tag.hasPrefix(ignoringCase: "meta"), tag.contains(ignoringCase: "refresh") { hasRefresh = true }
-        if tag.hasPrefix(ignoringCase: "img") || tag.hasPrefix(ignoringCase: "video")
-            || tag.hasPrefix(ignoringCase: "h1")
-        {
+        case "m" where tag.hasPrefix(ignoringCase: "meta"):
+            if tag.contains(ignoringCase: "refresh") { hasRefresh = true }
+        case "i" where tag.hasPrefix(ignoringCase: "img"), "v" where tag.hasPrefix(ignoringCase: "video"),
+            "h" where tag.hasPrefix(ignoringCase: "h1"):
             hasContentElement = true
+        default: break
         }
         return end + 1
     }
 
     /// The position of `text`, which must not begin with a letter, or the end of the body.
     private static func find(_ text: StaticString, in body: Span<UInt8>, from start: Int) -> Int {
-        let first = unsafe Int32(text.utf8Start.pointee)
-        var index = start
+        let first = Unicode.Scalar(unsafe text.utf8Start.pointee)
+        var index = body.position(of: first, from: start)
         while index < body.count, !body.hasPrefix(ignoringCase: text, at: index) {
-            let next = index + 1
-            index = unsafe body.withUnsafeBytes { bytes in
-                guard let base = bytes.baseAddress,
-                    let found = unsafe memchr(base + next, first, bytes.count - next)
-                else { return bytes.count }
-                return unsafe UnsafeRawPointer(found) - base
-            }
+            index = body.position(of: first, from: index + 1)
         }
         return index
+    }
+}
+
+extension Span<UInt8> {
+    /// The position of an ASCII character, or the end.
+    @inline(__always)
+    func position(of character: Unicode.Scalar, from start: Int) -> Int {
+        guard start < count else { return count }
+        return unsafe withUnsafeBytes { bytes in
+            guard let base = bytes.baseAddress,
+                let found = unsafe memchr(base + start, Int32(character.value), bytes.count - start)
+            else { return bytes.count }
+            return unsafe UnsafeRawPointer(found) - base
+        }
     }
 }

@@ -174,11 +174,25 @@ public struct FetchResponse: ~Copyable, Sendable {
         let loop = lease.loop
         let reuses = bodyBytes <= Self.reusedBytesMax && loop.isCurrent
         // A nested call finds the loop's memory taken, and allocates.
-        var joined = reuses ? exchange(&loop.joinedBody, with: []) : []
-        defer { if reuses { loop.joinedBody = joined } }
-        joined.removeAll(keepingCapacity: true)
-        appendBody(to: &joined)
+        var (token, joined): (UInt64?, [UInt8]) =
+            reuses ? exchange(&loop.joinedBody, with: (nil, [])) : (nil, [])
+        defer { if reuses { loop.joinedBody = (lease.token, joined) } }
+        if token != lease.token {
+            joined.removeAll(keepingCapacity: true)
+            appendBody(to: &joined)
+        }
         return try read(unsafe joined.span.bytes)
+    }
+
+    /// Lends at least the first `count` bytes of the decoded body, or all that it has.
+    package borrowing func withBodyStart<R>(count: Int, _ read: (RawSpan) -> R) -> R {
+        // A later call of `withBody` finds a small body joined.
+        guard bodyBytes > Self.reusedBytesMax, unsafe lease.response.pointee.segment_count > 1 else {
+            return withBody(read)
+        }
+        var start: [UInt8] = []
+        appendBody(to: &start, count: count)
+        return read(unsafe start.span.bytes)
     }
 
     /// Lends as much of the decoded body as needs no copy.
@@ -207,12 +221,13 @@ public struct FetchResponse: ~Copyable, Sendable {
 
     private static var reusedBytesMax: Int { 256 << 10 }
 
-    private borrowing func appendBody(to body: inout [UInt8]) {
-        body.reserveCapacity(bodyBytes)
-        for index in 0..<Int(unsafe lease.response.pointee.segment_count) {
+    /// Fills an empty array with up to `count` bytes.
+    private borrowing func appendBody(to body: inout [UInt8], count: Int = .max) {
+        body.reserveCapacity(min(bodyBytes, count))
+        for index in 0..<Int(unsafe lease.response.pointee.segment_count) where body.count < count {
             guard let segment = unsafe lease.response.pointee.segments?[index] else { break }
-            unsafe body.append(
-                contentsOf: UnsafeBufferPointer(start: segment.data, count: Int(segment.length)))
+            let length: Int = min(unsafe Int(segment.length), count - body.count)
+            unsafe body.append(contentsOf: UnsafeBufferPointer(start: segment.data, count: length))
         }
     }
 
@@ -223,7 +238,7 @@ public struct FetchResponse: ~Copyable, Sendable {
 /// Owns a fetch slot and releases it exactly once.
 struct ResponseLease: ~Copyable, Sendable {
     let loop: RingLoop
-    private let token: UInt64
+    let token: UInt64
     private let address: UInt
 
     init(loop: RingLoop, token: UInt64, response: UnsafePointer<mocra_response>) {

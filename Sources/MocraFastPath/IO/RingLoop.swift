@@ -20,8 +20,9 @@ public final class RingLoop: @unchecked Sendable {
     let configuration: FetchConfiguration
     let writer: RequestWriter
     var state = LoopState()
-    /// Memory in which the loop's thread joins bodies. Reusing it keeps it in the processor's cache.
-    var joinedBody: [UInt8] = []
+    /// The last body that the loop's thread has joined, and its fetch. Reusing the memory keeps it in the
+    /// processor's cache.
+    var joinedBody: (token: UInt64?, bytes: [UInt8]) = (nil, [])
     private let stopsAt = Guarded<[CheckedContinuation<Void, Never>]?>([])
 
     /// What only the loop's thread touches.

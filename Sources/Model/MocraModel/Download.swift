@@ -94,6 +94,9 @@ public struct Download: ~Copyable, Sendable {
     /// The server's address; nil if it is unknown.
     public let remoteAddress: InternetAddress?
     public let origin: AnswerOrigin
+    /// The value of Content-Type that counts, if the response has several.
+    package let typeField: String?
+    package let declaredType: ContentType?
 
     /// Takes over a lease of the fetch core.
     public init(_ response: consuming FetchResponse) {
@@ -104,6 +107,8 @@ public struct Download: ~Copyable, Sendable {
         isTruncated = response.isTruncated
         remoteAddress = response.remoteAddress
         origin = .network
+        typeField = response.joinedHeader("content-type").map(ContentType.field(among:))
+        declaredType = typeField.flatMap(ContentType.parse)
         content = .lease(response)
     }
 
@@ -116,6 +121,8 @@ public struct Download: ~Copyable, Sendable {
         isTruncated = answer.isTruncated
         remoteAddress = answer.remoteAddress
         origin = answer.origin
+        typeField = ContentType.field(in: answer.headers)
+        declaredType = typeField.flatMap(ContentType.parse)
         content = .owned(answer)
     }
 
@@ -186,14 +193,6 @@ public struct Download: ~Copyable, Sendable {
         }
     }
 
-    /// The value of Content-Type that counts, if the response has several.
-    package var typeField: String? {
-        switch content {
-        case .lease(let response): return response.joinedHeader("content-type").map(ContentType.field(among:))
-        case .owned(let answer): return ContentType.field(in: answer.headers)
-        }
-    }
-
     /// Content-Type for an item: the first field, unless a later one names another type.
     package var reportedType: String? {
         let (first, field): (String?, String?) = (header("content-type"), typeField)
@@ -201,8 +200,6 @@ public struct Download: ~Copyable, Sendable {
             first == field || first.flatMap(ContentType.parse)?.essence == declaredType?.essence
         return isSame ? first : field
     }
-
-    package var declaredType: ContentType? { typeField.flatMap(ContentType.parse) }
 
     /// What the body is read as.
     package var bodyType: ContentType? {
@@ -217,6 +214,14 @@ public struct Download: ~Copyable, Sendable {
     package borrowing func withBodyStart<Result>(_ read: (RawSpan) -> Result) -> Result {
         switch content {
         case .lease(let response): return response.withBodyStart(read)
+        case .owned(let answer): return unsafe read(answer.body.span.bytes)
+        }
+    }
+
+    /// Lends at least the first `count` bytes of the decoded body, or all that it has.
+    package borrowing func withBodyStart<Result>(count: Int, _ read: (RawSpan) -> Result) -> Result {
+        switch content {
+        case .lease(let response): return response.withBodyStart(count: count, read)
         case .owned(let answer): return unsafe read(answer.body.span.bytes)
         }
     }

@@ -20,7 +20,8 @@
 
 extension Span<UInt8> {
     /// True when the bytes from `start` begin with `pattern`, which is lower-case ASCII, letter case ignored.
-    @inlinable package func hasPrefix(ignoringCase pattern: StaticString, at start: Int = 0) -> Bool {
+    @inlinable @inline(__always)
+    package func hasPrefix(ignoringCase pattern: StaticString, at start: Int = 0) -> Bool {
         let length = pattern.utf8CodeUnitCount
         guard start >= 0, count - start >= length else { return false }
         for index in 0..<length {
@@ -38,7 +39,14 @@ extension Span<UInt8> {
     /// Whether the bytes contain the lowercase ASCII `pattern`, ignoring case. Complexity: O(length ×
     /// pattern).
     @inlinable package func contains(ignoringCase pattern: StaticString) -> Bool {
-        indices.contains { hasPrefix(ignoringCase: pattern, at: $0) }
+        let last: Int = count - pattern.utf8CodeUnitCount
+        guard last >= 0 else { return false }
+        // This bit is all that the cases of a letter differ in.
+        let first: UInt8 = unsafe pattern.utf8Start.pointee | 0x20
+        for index in 0...last where self[index] | 0x20 == first {
+            if hasPrefix(ignoringCase: pattern, at: index) { return true }
+        }
+        return false
     }
 
     /// True when one of the words between ASCII white space is `token`, which is lower-case ASCII, letter

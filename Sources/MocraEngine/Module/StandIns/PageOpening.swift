@@ -1,4 +1,3 @@
-import Glibc
 import MocraFastPath
 
 /// What the first bytes of a body suggest. It spares nearly all pages a closer look for a stand-in.
@@ -16,7 +15,7 @@ struct PageOpening {
     private(set) var hasChallengeName: Bool = false
 
     init(_ response: borrowing Response) {
-        self = response.withBody { body in
+        self = response.download.withBodyStart(count: Self.bytesMax) { body in
             unsafe body.withUnsafeBytes { unsafe PageOpening($0.bindMemory(to: UInt8.self).span) }
         }
     }
@@ -29,15 +28,15 @@ struct PageOpening {
 
     init(_ whole: Span<UInt8>) {
         let body = whole.extracting(first: Self.bytesMax)
-        var index: Int = Self.next("<", in: body, from: 0)
+        var index: Int = body.position(of: "<", from: 0)
         while index < body.count, !body.hasPrefix(ignoringCase: "<title", at: index) {
-            index = Self.next("<", in: body, from: index + 1)
+            index = body.position(of: "<", from: index + 1)
         }
         guard index < body.count || body.hasMarkupStart else { return }
-        readTitle(body, from: Self.next(">", in: body, from: index) + 1)
-        index = Self.next("_", in: body, from: 0)
+        readTitle(body, from: body.position(of: ">", from: index) + 1)
+        index = body.position(of: "_", from: 0)
         while index < body.count, !Self.isChallengeName(body, at: index + 1) {
-            index = Self.next("_", in: body, from: index + 1)
+            index = body.position(of: "_", from: index + 1)
         }
         hasChallengeName = index < body.count
     }
@@ -68,17 +67,6 @@ struct PageOpening {
         case UInt8(ascii: "p"): return has("pxappid") || has("page/validatecaptcha")
         case UInt8(ascii: "s"): return has("sec/")
         default: return false
-        }
-    }
-
-    /// The position of an ASCII character, or the end of the body.
-    private static func next(_ character: Unicode.Scalar, in body: Span<UInt8>, from start: Int) -> Int {
-        guard start < body.count else { return body.count }
-        return unsafe body.withUnsafeBytes { bytes in
-            guard let base = bytes.baseAddress,
-                let found = unsafe memchr(base + start, Int32(character.value), bytes.count - start)
-            else { return bytes.count }
-            return unsafe UnsafeRawPointer(found) - base
         }
     }
 }
