@@ -527,7 +527,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     // MARK: Queries
 
     /// A queued or leased request.
-    func entry(_ id: RequestID) -> RequestEntry<Payload> { table[id] }
+    @inline(__always) func entry(_ id: RequestID) -> RequestEntry<Payload> { table[id] }
 
     /// The actual number of requests held, which must equal the ledger's `queued` + `leased`.
     var requestsHeld: Int { table.count + setAsideCount }
@@ -540,12 +540,17 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         let turnAt = hosts[host].address.turnAt ?? LoopInstant(nanoseconds: 0)
         let earliest = max(turnAt, hosts[host].groupTurnAt)
         let pageTurnAt = max(earliest, hosts[host].targetTurnAt)
-        let page = isHeld || !isMember ? nil : hosts[host].readyAt(table).map { max($0, pageTurnAt) }
         // A member may be waiting for a robots.txt that redirects to a host outside the working set.
         let mayFetchRobots = limits.obeysRobots && !isHeld && (isMember || !hosts[host].tickets.isEmpty)
-        let robots = mayFetchRobots ? hosts[host].robotsReadyAt(table).map { max($0, earliest) } : nil
+        let (page, robots, wait) = hosts.inPlace(host) { machine in
+            (
+                isHeld || !isMember ? nil : machine.readyAt(table).map { max($0, pageTurnAt) },
+                mayFetchRobots ? machine.robotsReadyAt(table).map { max($0, earliest) } : nil,
+                isMember || machine.politeness.active > 0 ? machine.wait : nil
+            )
+        }
         ready.set(host, at: page)
-        waits.set(host, isMember || hosts[host].politeness.active > 0 ? hosts[host].wait : nil, at: latest)
+        waits.set(host, wait, at: latest)
         workingSet.setDue(host, at: page, now: latest)
         if limits.obeysRobots { robotsQueue.want(host, at: robots) }
         // A host keeps its slot at the address only if it can use it now.

@@ -58,11 +58,11 @@ struct RequestEntry<Payload: Sendable>: Sendable {
     }
 
     var subject: RequestSubject<Payload> {
-        get { held! }
+        @inline(__always) get { held! }
         set { held = newValue }
     }
-    var url: WebURL { subject.url }
-    var payload: Payload { subject.payload }
+    @inline(__always) var url: WebURL { subject.url }
+    @inline(__always) var payload: Payload { subject.payload }
 
     fileprivate var isFree: Bool { held == nil }
 

@@ -73,7 +73,7 @@ struct PageReview: Sendable {
         guard status == 200 || status == 202 || status == 403 else { return false }
         let leadsOn =
             output.links.map { $0.leavesBase && $0.base == url } == true
-            || output.leads { $0.host == url.host && $0.requestTarget != url.requestTarget }
+            || output.leads { $0.hasHost(of: url) && $0.requestTarget != url.requestTarget }
         guard response.parent == nil || !leadsOn, let stub = StubPage(response) else { return false }
         return stub.hasScript && (stub.mentionsJavaScript || stub.isBlank && !leadsOn) && response.isHTML
     }

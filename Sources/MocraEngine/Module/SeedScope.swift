@@ -16,7 +16,7 @@ final class SeedScope: Sendable {
     private static let prefix = "scope"
     private static let movedMark: String = "+"
 
-    private let modules: [(name: String, scope: CrawlScope)]
+    private let modules: [CompiledModule]
     /// Redirect targets, by module.
     private let targets: Mutex<[Set<Substring>]>
     /// The hosts in other domains that seeds have moved to, by module. The user has not named them.
@@ -24,7 +24,7 @@ final class SeedScope: Sendable {
     let added: AddedSeeds = AddedSeeds()
 
     init(_ modules: [CompiledModule]) {
-        self.modules = modules.map { ($0.name, $0.scope) }
+        self.modules = modules
         targets = Mutex(Array(repeating: [], count: modules.count))
         moved = Mutex(Array(repeating: [], count: modules.count))
     }
@@ -55,7 +55,7 @@ final class SeedScope: Sendable {
     func isSeedSite(_ url: WebURL, module: Int) -> Bool {
         guard modules[module].scope.hasSeeds else { return false }
         let host = url.host
-        let twin: Substring = host.hasPrefix("www.") ? host.dropFirst(4) : "www.\(host)"[...]
+        let twin: Substring = url.hasWWW ? host.dropFirst(4) : "www.\(host)"[...]
         let (isTarget, isTwin) = targets.withLock { ($0[module].contains(host), $0[module].contains(twin)) }
         if isTarget || added.contains(module: module, where: { $0.contains(host: host) }) { return true }
         let isSeedTwin =
@@ -103,6 +103,6 @@ final class SeedScope: Sendable {
 
     /// The host without `www.`, unless that leaves a public suffix.
     private static func site(of url: WebURL) -> Substring {
-        url.host.hasPrefix("www.") && url.registrableDomain != url.host ? url.host.dropFirst(4) : url.host
+        url.hasWWW && url.registrableDomain != url.host ? url.host.dropFirst(4) : url.host
     }
 }

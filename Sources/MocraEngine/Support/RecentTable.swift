@@ -62,3 +62,10 @@ extension WebURL {
         (try? WebURL("http://\(host)/"))?.domainKey ?? host.stableHash
     }
 }
+
+extension WebURL {
+    /// The `stableHash` of a range of `href`.
+    func stableHash(of range: Range<Int>) -> UInt64 { withBytes(in: range) { URLFingerprint($0).low } }
+
+    var hostHash: UInt64 { stableHash(of: hostRange) }
+}

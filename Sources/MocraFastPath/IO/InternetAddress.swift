@@ -1,4 +1,5 @@
 internal import CMocraIO
+internal import Glibc
 
 /// An IPv4 or IPv6 address, without a port.
 public struct InternetAddress: Hashable, Sendable {
@@ -23,11 +24,8 @@ public struct InternetAddress: Hashable, Sendable {
 
     /// Whether `AddressPolicy.publicOnly` allows it.
     package var isPublic: Bool {
-        var (address, text) = (mocra_address(), description)
-        return text.withUTF8 { bytes in
-            unsafe mocra_address_parse(bytes.baseAddress, bytes.count, &address)
-                && mocra_address_is_public(&address)
-        }
+        var address: mocra_address = socketAddress
+        return unsafe mocra_address_is_public(&address)
     }
 
     /// Reads `192.0.2.1` or `2001:db8::1`; nil for anything else.
@@ -60,8 +58,7 @@ public struct InternetAddress: Hashable, Sendable {
 }
 
 extension InternetAddress: CustomStringConvertible {
-    /// The address in text form, which `init(_:)` accepts.
-    public var description: String {
+    private var socketAddress: mocra_address {
         var address = mocra_address()
         if isIPv4 {
             address.v4.sin_family = sa_family_t(AF_INET)
@@ -75,6 +72,12 @@ extension InternetAddress: CustomStringConvertible {
             }
             address.length = socklen_t(MemoryLayout<sockaddr_in6>.size)
         }
+        return address
+    }
+
+    /// The address in text form, which `init(_:)` accepts.
+    public var description: String {
+        var address: mocra_address = socketAddress
         var text = [CChar](repeating: 0, count: 64)
         unsafe mocra_address_print(&address, &text, text.count)
         let end = text.firstIndex(of: 0) ?? text.endIndex

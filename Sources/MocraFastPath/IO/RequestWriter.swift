@@ -22,12 +22,12 @@ struct RequestWriter: Sendable {
 
     /// An upper bound on the bytes that `write` needs for `request`.
     func capacity(for request: FetchRequest, through route: FetchRoute? = nil) -> Int {
-        var size = request.method.utf8.count + request.url.requestTarget.utf8.count + usual.count + 64
-        size += request.url.host.utf8.count + 16
+        var size = request.method.utf8.count + request.url.targetRange.count + usual.count + 64
+        size += request.url.hostRange.count + 16
         size += request.transfer?.rawTarget?.utf8.count ?? 0
         if request.expectsContinue { size += Self.expect.utf8.count }
         if let route, route.isForward {
-            size += request.url.host.utf8.count + 64 + 2 * route.proxy.text.count
+            size += request.url.hostRange.count + 64 + 2 * route.proxy.text.count
         }
         for field in request.headers { size += field.name.utf8.count + field.value.utf8.count + 4 }
         return size + request.body.count
@@ -58,7 +58,7 @@ struct RequestWriter: Sendable {
         if let target = request.transfer?.rawTarget {
             output.append(target)
         } else {
-            output.append(request.url.requestTarget)
+            output.append(request.url.targetRange, of: request.url)
         }
         output.append(" HTTP/1.1\r\n")
         var given = Given()
@@ -77,7 +77,7 @@ struct RequestWriter: Sendable {
         }
         if !given.host {
             output.append("Host: ")
-            output.append(request.url.host)
+            output.append(request.url.hostRange, of: request.url)
             if let port = request.url.port { output.append(":\(port)") }
             output.append("\r\n")
         }
@@ -108,7 +108,7 @@ struct RequestWriter: Sendable {
     /// Writes the scheme and authority of an absolute-form target (RFC 9112 §3.2.2).
     private func writeOrigin(_ url: WebURL, into output: inout Output) {
         output.append("http://")
-        output.append(url.host)
+        output.append(url.hostRange, of: url)
         if let port = url.port { output.append(":\(port)") }
     }
 
@@ -195,6 +195,10 @@ private struct Given {
 
     init(memory: UnsafeMutableBufferPointer<UInt8>) {
         unsafe self.memory = memory
+    }
+
+    mutating func append(_ range: Range<Int>, of url: WebURL) {
+        url.withBytes(in: range) { bytes in unsafe bytes.withUnsafeBufferPointer { unsafe copy($0) } }
     }
 
     mutating func append(_ text: some StringProtocol) {

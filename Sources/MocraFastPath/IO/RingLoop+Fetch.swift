@@ -142,8 +142,9 @@ extension RingLoop {
             unsafe options.stream_content = true
             unsafe options.content_chunked = content.length == nil && !request.upgrades
         }
-        var host = request.url.host
-        host.withUTF8 { bytes in
+        var href = request.url.href
+        href.withUTF8 { whole in
+            let bytes = unsafe UnsafeBufferPointer(rebasing: whole[request.url.hostRange])
             unsafe options.host = bytes.baseAddress
             unsafe options.host_length = UInt32(bytes.count)
             guard let path = request.transfer?.unixSocket else {

@@ -145,6 +145,30 @@ extension WebURL {
     /// The host as serialised: a name in lower case, an IPv4 address, or an IPv6 address in brackets.
     public var host: Substring { part(Int(layout.hostStart), Int(layout.hostEnd)) }
 
+    /// The range of `host` in the bytes of `href`.
+    package var hostRange: Range<Int> { Int(layout.hostStart)..<Int(layout.hostEnd) }
+
+    /// The range of `path` in the bytes of `href`.
+    package var pathRange: Range<Int> { Int(layout.pathStart)..<Int(layout.pathEnd) }
+
+    /// The range of `requestTarget` in the bytes of `href`.
+    package var targetRange: Range<Int> { Int(layout.pathStart)..<Int(layout.queryEnd) }
+
+    /// Lends a range of `href`, which costs a tenth of making a `Substring` of it.
+    @inlinable @inline(__always)
+    package func withBytes<Value>(in range: Range<Int>, _ read: (Span<UInt8>) -> Value) -> Value {
+        let bytes: String.UTF8View = href.utf8
+        return read(bytes.span.extracting(range))
+    }
+
+    /// Whether both have the same `host`.
+    package func hasHost(of other: WebURL?) -> Bool {
+        guard let other, hostRange.count == other.hostRange.count else { return false }
+        return withBytes(in: hostRange) { own in
+            other.withBytes(in: other.hostRange) { host in own.indices.allSatisfy { own[$0] == host[$0] } }
+        }
+    }
+
     /// The explicit port, or nil if it is absent or the scheme's default.
     public var port: UInt16? { layout.hostEnd == layout.pathStart ? nil : layout.port }
 
@@ -188,6 +212,6 @@ extension WebURL {
         let utf8 = href.utf8
         let from = utf8.index(utf8.startIndex, offsetBy: start)
         let to = utf8.index(from, offsetBy: end - start)
-        return href[from..<to]
+        return Substring(utf8[from..<to])
     }
 }

@@ -151,10 +151,13 @@ public struct CrawlScope: Sendable, Equatable {
 }
 
 extension WebURL {
+    /// Whether its host begins with `www.`.
+    package var hasWWW: Bool { withBytes(in: hostRange) { $0.hasPrefix(ignoringCase: "www.") } }
+
     /// Its host with `www.` added or removed. Nil for a public suffix and its `www`, which have different
     /// owners.
     package var wwwTwin: Substring? {
-        let twin: Substring = host.hasPrefix("www.") ? host.dropFirst(4) : "www.\(host)"[...]
+        let twin: Substring = hasWWW ? host.dropFirst(4) : "www.\(host)"[...]
         return registrableDomain.flatMap { twin.utf8.count >= $0.utf8.count ? twin : nil }
     }
 }

@@ -11,16 +11,21 @@ package enum KeyLayout: Sendable {
 
     /// The prefix of a host's row keys. A collision only puts two hosts' rows in the same key range.
     package func hostKey(_ host: Substring) -> UInt64 {
-        guard self == .sharded else { return Self.hash(host) }
         var host = host
-        return host.withUTF8 { buffer in
-            let name = unsafe buffer.span
-            let domain = name.extracting(droppingFirst: Self.domainStart(name))
-            return URLFingerprint(domain).high & 0xFF << 56 | URLFingerprint(name).high >> 8
-        }
+        return host.withUTF8 { hostKey(unsafe $0.span) }
     }
 
-    package func hostKey(of url: borrowing WebURL) -> UInt64 { hostKey(url.host) }
+    package func hostKey(of url: borrowing WebURL) -> UInt64 {
+        url.withBytes(in: url.hostRange) { hostKey($0) }
+    }
+
+    private func hostKey(_ name: Span<UInt8>) -> UInt64 {
+        let hash: UInt64 = URLFingerprint(name).high
+        guard self == .sharded else { return hash }
+        let start: Int = Self.domainStart(name)
+        let domain: UInt64 = start == 0 ? hash : URLFingerprint(name.extracting(droppingFirst: start)).high
+        return domain & 0xFF << 56 | hash >> 8
+    }
 
     /// The shard of a host key in the sharded layout.
     package static func shard(ofHostKey key: UInt64) -> UInt8 { UInt8(key >> 56) }

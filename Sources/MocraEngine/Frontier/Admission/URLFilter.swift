@@ -5,14 +5,20 @@ import Synchronization
 ///
 /// Isolation: any thread.
 final class URLFilter: Sendable {
-    /// What the patterns say of a URL.
+    /// Where a pattern stands among its `Patterns`.
+    struct Place: Sendable {
+        fileprivate let list: Int32
+        fileprivate let index: Int32
+    }
+
+    /// What the patterns say of a URL. It holds no reference, because every link has one.
     struct Match: Sendable {
         /// The first include pattern that it matches.
-        var include: String?
+        var include: Place?
         /// Whether there are include patterns, and it matches none.
         var lacksInclude: Bool = false
         /// The first exclude pattern that it matches.
-        var exclude: String?
+        var exclude: Place?
 
         var isAllowed: Bool { !lacksInclude && exclude == nil }
     }
@@ -43,11 +49,23 @@ final class URLFilter: Sendable {
             return match
         }
 
+        /// The text of a match's include pattern.
+        func included(by match: Match) -> String? { match.include.map { Self.text(at: $0, in: include) } }
+
+        /// The text of a match's exclude pattern.
+        func excluded(by match: Match) -> String? { match.exclude.map { Self.text(at: $0, in: exclude) } }
+
+        private static func text(at place: Place, in lists: [URLPatterns]) -> String {
+            lists[Int(place.list)].patterns[Int(place.index)].description
+        }
+
         private static func first(of lists: [URLPatterns], in url: Span<UInt8>, or spelling: WebURL?)
-            -> String?
+            -> Place?
         {
-            for list in lists {
-                if let index = list.firstMatch(in: url) { return list.patterns[index].description }
+            for list in lists.indices {
+                if let index = lists[list].firstMatch(in: url) {
+                    return Place(list: Int32(list), index: Int32(index))
+                }
             }
             guard let other = spelling?.href else { return nil }
             return first(of: lists, in: other.utf8.span, or: nil)

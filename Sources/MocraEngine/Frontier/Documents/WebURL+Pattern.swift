@@ -21,13 +21,13 @@ extension WebURL {
     /// `Special:`, or an index file. Nil for an ordinary path.
     var commonPattern: UInt64? {
         guard query == nil else { return queryParameters.reduce(1 as UInt64) { $0 &+ $1.name.stableHash } }
-        let path: Substring = self.path
-        let colon = path.utf8.firstIndex(of: UInt8(ascii: ":"))
-        guard let slash = path.utf8[..<(colon ?? path.endIndex)].lastIndex(of: UInt8(ascii: "/")) else {
-            return nil
+        return withBytes(in: pathRange) { path in
+            let colon: Int? = path.indices.first { path[$0] == UInt8(ascii: ":") }
+            let end: Int = colon ?? path.count
+            guard let slash = (0..<end).last(where: { path[$0] == UInt8(ascii: "/") }) else { return nil }
+            let name: Span<UInt8> = path.extracting(slash + 1..<end)
+            return colon != nil || name.hasPrefix(ignoringCase: "index.") ? URLFingerprint(name).low : nil
         }
-        let name: Substring = path[path.utf8.index(after: slash)..<(colon ?? path.endIndex)]
-        return colon != nil || name.utf8.starts(with: "index.".utf8) ? name.stableHash : nil
     }
 }
 

@@ -27,7 +27,7 @@ struct YieldMachine: Sendable {
 
     /// Remembers a page's signature. Returns whether an earlier page of its host had it.
     mutating func repeats(signature: UInt64, on url: WebURL) -> Bool {
-        signatures.update(signature ^ url.host.stableHash, default: false) { exchange(&$0, with: true) }
+        signatures.update(signature ^ url.hostHash, default: false) { exchange(&$0, with: true) }
     }
 
     mutating func fetched(_ url: WebURL, _ note: LinkNote?, isBarren: Bool) {
@@ -37,7 +37,7 @@ struct YieldMachine: Sendable {
             if !isBarren, let source = note.source { count(source, isBarren: false) }
         } else if let pattern = url.commonPattern {
             // One large host must not decide for all others.
-            let own: Tally = count(pattern ^ url.host.stableHash, isBarren: isBarren)
+            let own: Tally = count(pattern ^ url.hostHash, isBarren: isBarren)
             if own.pages <= Self.hostPagesMin { count(pattern, isBarren: isBarren) }
         }
     }
@@ -45,7 +45,7 @@ struct YieldMachine: Sendable {
     func isSuspect(_ url: WebURL, _ note: LinkNote?) -> Bool {
         if let note { return !note.isNamed && tallies[note.patternKey(of: url)]?.isSuspect == true }
         guard let pattern = url.commonPattern else { return false }
-        if let own = tallies[pattern ^ url.host.stableHash], own.pages >= Self.hostPagesMin {
+        if let own = tallies[pattern ^ url.hostHash], own.pages >= Self.hostPagesMin {
             return own.isSuspect
         }
         return tallies[pattern].map { $0.pages >= Self.sharedPagesMin && $0.isSuspect } ?? false

@@ -176,7 +176,7 @@ final class DomainWeights: Sendable {
         var last: Substring?
         for link in links where link.host != last {
             last = link.host
-            let target = domainsByHost.update(link.host.stableHash, default: link.domainKey) { $0 }
+            let target = domainsByHost.update(link.hostHash, default: link.domainKey) { $0 }
             guard target != domain else { continue }
             if addVoter(voter, to: target) { votes.append((link, voter)) }
             if !hasOtherDomains.load(ordering: .relaxed) { hasOtherDomains.store(true, ordering: .relaxed) }

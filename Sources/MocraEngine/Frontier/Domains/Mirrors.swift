@@ -117,10 +117,10 @@ final class Mirrors: Sendable {
     }
 
     /// It differs from the keys of names, because no origin has the port 0.
-    private static func schemesKey(of url: WebURL) -> UInt64 { url.host.stableHash }
+    private static func schemesKey(of url: WebURL) -> UInt64 { url.hostHash }
 
     private static func target(of url: WebURL) -> UInt32 {
-        UInt32(truncatingIfNeeded: url.requestTarget[...].stableHash)
+        UInt32(truncatingIfNeeded: url.stableHash(of: url.targetRange))
     }
 
     private static func hash(of page: borrowing Response) -> UInt64 {
@@ -130,8 +130,8 @@ final class Mirrors: Sendable {
     }
 
     private static func site(of url: WebURL, port: UInt64, isSecure: Bool) -> (key: UInt64, hasWWW: Bool) {
-        let hasWWW = url.host.utf8.starts(with: "www.".utf8)
+        let hasWWW = url.hasWWW
         let origin = port << 1 | (isSecure ? 1 : 0)
-        return (url.host.dropFirst(hasWWW ? 4 : 0).stableHash ^ origin, hasWWW)
+        return (url.stableHash(of: url.hostRange.dropFirst(hasWWW ? 4 : 0)) ^ origin, hasWWW)
     }
 }

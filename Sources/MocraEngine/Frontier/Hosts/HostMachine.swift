@@ -126,7 +126,7 @@ struct HostMachine: Sendable {
     ) -> Step? {
         switch outcome {
         case .allowAll: return start(entry, id, origin: index, at: now)
-        case .rules(let rules) where rules.allows(entry.url.requestTarget):
+        case .rules(let rules) where entry.url.withBytes(in: entry.url.targetRange, { rules.allows($0) }):
             return start(entry, id, origin: index, at: now)
         case .rules, .disallowAll:
             _ = origins[index].queue.popMin()

@@ -36,6 +36,12 @@ struct HostTable: Sendable {
         _modify { yield &machines[index] }
     }
 
+    /// Lends a host. Calling a method on the subscript's value would copy it first.
+    @inline(__always)
+    mutating func inPlace<Value>(_ index: Int, _ read: (inout HostMachine) -> Value) -> Value {
+        read(&machines[index])
+    }
+
     /// Adds a host that is not in memory, and returns its index.
     mutating func create(_ host: Substring) -> Int {
         let name = String(host)

@@ -118,14 +118,12 @@ final class CandidateBuilder: Sendable {
         _ links: PageLinks, from source: RequestSource, to result: inout FoundRequests,
         _ seen: inout some SeenFilter
     ) {
-        let module = modules[source.module]
+        let role = modules[source.module].linkRole(step: source.node, isFromPage: true)
         let namespace = urlRules.ownership.namespace(module: source.module, node: source.node)
         let isBaseFiltered = isFiltered(links.base)
-        let staysBytes = keepsBytes && links.base.host == source.parent?.host
-        let host = rules.verdict(
-            onHostOf: links.base, module.linkRole(step: source.node, isFromPage: true), module: source.module,
-            depth: source.depth)
-        let (seeds, patterns) = (module.scope.seedIndex, result.patterns)
+        let staysBytes = keepsBytes && links.base.hasHost(of: source.parent)
+        let host = rules.verdict(onHostOf: links.base, role, module: source.module, depth: source.depth)
+        let (seeds, patterns) = (modules[source.module].scope.seedIndex, result.patterns)
         let (urls, ends) = rules.keepsPlainLinks(of: links.base) ? links.plainURLs() : ([], [])
         var allowed = PlainGroup()
         var excluded = PlainGroup()
@@ -146,7 +144,7 @@ final class CandidateBuilder: Sendable {
             let link = PlainLinks.Link(
                 identity: identity, start: start, end: end, position: result.found.count)
             let verdict = rules.verdict(on: url, after: host, patterns)
-            result.tally.add(verdict, on: url)
+            result.tally.add(verdict, by: patterns, on: url)
             if staysBytes, verdict.refusal == host.refusal {
                 allowed.append(link, at: index, of: links.count)
             } else if staysBytes, verdict.refusal == .filter {
@@ -179,7 +177,7 @@ final class CandidateBuilder: Sendable {
     ) {
         var (pending, depth) = (link, depth)
         let (identity, url) = (identity(of: pending), pending.request.url)
-        let isOutbound = politeness.weights != nil && url.host != pending.parent?.host
+        let isOutbound = politeness.weights != nil && !url.hasHost(of: pending.parent)
         if identity != nil, let seed = streamedSeed(for: pending) { (pending, depth) = (seed, 0) }
         let verdict = verdict(on: pending, depth, result.patterns)
         count(verdict, on: pending, &result)
@@ -207,7 +205,7 @@ final class CandidateBuilder: Sendable {
     ) {
         let href = pending.request.url.href
         let isPage = verdict.role == .beyondScope ? pending.nodeIndex == 0 : verdict.role.obeysPatterns
-        result.tally.add(verdict, on: href.utf8.span, isPage: isPage)
+        result.tally.add(verdict, by: result.patterns, on: href.utf8.span, isPage: isPage)
         guard let patterns = result.patterns, pending.isStart, pending.nodeIndex == 0,
             patterns.match(href.utf8.span, onlyExcludes: true).exclude != nil
         else { return }

@@ -19,11 +19,16 @@ struct LinkTally {
         self.wantedTypes = wantedTypes
     }
 
-    /// - Parameter isPage: False for an asset.
+    /// - Parameters:
+    ///   - patterns: Those that gave the verdict.
+    ///   - isPage: False for an asset.
     @inline(__always)
-    mutating func add(_ verdict: borrowing LinkRules.Verdict, on url: Span<UInt8>, isPage: Bool = true) {
+    mutating func add(
+        _ verdict: LinkRules.Verdict, by patterns: URLFilter.Patterns?, on url: Span<UInt8>,
+        isPage: Bool = true
+    ) {
         guard verdict.refusal != nil || verdict.match.include != nil || seed != nil else { return }
-        count(verdict, url, isPage: isPage)
+        count(verdict, patterns, url, isPage: isPage)
     }
 
     /// Counts a link that loses parameters by these rules.
@@ -43,8 +48,10 @@ struct LinkTally {
         add(.evidence, evidence.rawValue, matched: matched, refused: refused, url)
     }
 
-    private mutating func count(_ verdict: borrowing LinkRules.Verdict, _ url: Span<UInt8>, isPage: Bool) {
-        if let pattern = verdict.match.include { add(.include, pattern, matched: 1, url) }
+    private mutating func count(
+        _ verdict: LinkRules.Verdict, _ patterns: URLFilter.Patterns?, _ url: Span<UInt8>, isPage: Bool
+    ) {
+        if let pattern = patterns?.included(by: verdict.match) { add(.include, pattern, matched: 1, url) }
         switch verdict.refusal {
         case nil:
             guard let seed, isPage,
@@ -55,7 +62,7 @@ struct LinkTally {
         case SkipReason.urlTooLong: add(.limit, "max_url_length", matched: 1, refused: 1, url)
         case .filter where verdict.acts: add(.actionLinks, refused: 1, url)
         case .filter:
-            let pattern: String? = verdict.match.exclude
+            let pattern: String? = patterns?.excluded(by: verdict.match)
             add(
                 pattern == nil ? .include : .exclude, pattern ?? "", matched: pattern == nil ? 0 : 1,
                 refused: 1, url)

@@ -53,7 +53,7 @@ final class LinkReader: OutputStage {
 
     func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
         guard isRead[call.module], call.node == 0, call.parses, output.hasRequests, response.isHTML,
-            wantsDocuments || isWorthReading(output, on: response.url.host)
+            wantsDocuments || isWorthReading(output, on: response.url)
         else { return }
         read(&output, of: response, module: call.module)
     }
@@ -61,14 +61,14 @@ final class LinkReader: OutputStage {
     /// Whether some links to this host may have been put behind others.
     func ranksLinks(on host: Substring) -> Bool { wantsDocuments || dynamicHosts[host.stableHash] != nil }
 
-    private func isWorthReading(_ output: NodeOutput, on host: Substring) -> Bool {
+    private func isWorthReading(_ output: NodeOutput, on page: WebURL) -> Bool {
         guard pagesLeft.load(ordering: .relaxed) > 0 else { return false }
-        if dynamicHosts[host.stableHash] == nil {
-            let urls: [WebURL] = (output.links?.resolved ?? []) + output.listedRequests.map(\.url)
-            guard urls.count(where: { $0.query != nil && $0.host == host }) >= Self.queryLinksMin else {
-                return false
-            }
-            dynamicHosts.update(host.stableHash, default: true) { _ in }
+        if dynamicHosts[page.hostHash] == nil {
+            func isDynamic(_ url: WebURL) -> Bool { url.hasHost(of: page) && url.query != nil }
+            let linkCount: Int = output.links?.resolved.count(where: isDynamic) ?? 0
+            guard linkCount + output.listedRequests.count(where: { isDynamic($0.url) }) >= Self.queryLinksMin
+            else { return false }
+            dynamicHosts.update(page.hostHash, default: true) { _ in }
         }
         pagesLeft.subtract(1, ordering: .relaxed)
         return true

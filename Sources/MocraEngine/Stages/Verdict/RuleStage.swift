@@ -72,10 +72,12 @@ final class RuleStage: Feature, VerdictStage {
     /// The URL was queued under earlier patterns.
     private func countExclusion(of attempt: Attempt) {
         let href = attempt.url.href
-        guard let match = rules.filter.current?.match(href.utf8.span), !match.isAllowed else { return }
+        guard let patterns = rules.filter.current, case let match = patterns.match(href.utf8.span),
+            !match.isAllowed
+        else { return }
         attempt.ruleCounts.append(
             RuleCount(
-                kind: match.exclude == nil ? .include : .exclude, rule: match.exclude ?? "",
+                kind: match.exclude == nil ? .include : .exclude, rule: patterns.excluded(by: match) ?? "",
                 matched: match.exclude == nil ? 0 : 1, refused: 1, example: href))
     }
 
