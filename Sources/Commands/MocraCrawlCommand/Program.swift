@@ -25,10 +25,9 @@ package enum Program {
         raiseDescriptorLimit()
         limitAllocator()
         do {
-            if let text = try HelpTopic.text(of: root, words: Array(CommandLine.arguments.dropFirst())) {
-                return print(text)
-            }
-            var command = try root.parseAsRoot()
+            let words: [String] = Array(CommandLine.arguments.dropFirst())
+            if let text = try HelpTopic.text(of: root, words: words) { return print(text) }
+            var command = try namedCommand(of: root, words: words) ?? root.parseAsRoot()
             try useSuffixList()
             if var command = command as? any AsyncParsableCommand {
                 try await command.run()
@@ -38,6 +37,18 @@ package enum Program {
         } catch {
             end(error, root)
         }
+    }
+
+    /// Parses only the subcommand that the first word names, since the root would inspect all commands, and
+    /// this one's options once more. Nil for help and errors, whose texts need the root.
+    private static func namedCommand(of root: any ParsableCommand.Type, words: [String])
+        -> (any ParsableCommand)?
+    {
+        guard let name = words.first, !name.hasPrefix("-"),
+            let named = root.configuration.subcommands.first(where: { $0._commandName == name }),
+            let command = try? named.parseAsRoot(Array(words.dropFirst()))
+        else { return nil }
+        return type(of: command)._commandName == "help" ? nil : command
     }
 
     private static func useSuffixList() throws {

@@ -28,6 +28,7 @@ struct AccountsCommand: AsyncParsableCommand {
 
     struct Erase: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "erase",
             abstract: "Cancel an account's runs and erase its data.",
             discussion: """
                 Erases the account's runs with their items, logs and dead letters, and its cache entries, on \

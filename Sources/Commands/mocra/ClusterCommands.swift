@@ -16,6 +16,7 @@ struct ClusterCommand: ParsableCommand {
 
     struct Init: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "init",
             abstract: "Found a cluster with this node as its first member.",
             discussion: """
                 Run it once, against one node. Nodes that list it in raft.peers then join by themselves. \
@@ -35,6 +36,7 @@ struct ClusterCommand: ParsableCommand {
 
     struct Join: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "join",
             abstract: "Make this node join the cluster of a peer.",
             discussion: "Example: mocra cluster join 10.0.0.1:7000 --api http://10.0.0.4:8080")
 
@@ -50,6 +52,7 @@ struct ClusterCommand: ParsableCommand {
 
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "status",
             abstract: "Show the leader, the members and the cluster shards.",
             discussion: "Example: mocra cluster status")
 
@@ -106,6 +109,7 @@ struct ClusterCommand: ParsableCommand {
 
     struct WaitHealthy: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "wait-healthy",
             abstract: "Wait until there is a leader and every member is reachable and can work.",
             discussion: """
                 Use it between the steps of a rolling restart. It retries while the node's API is down, \
@@ -182,6 +186,7 @@ struct ClusterCommand: ParsableCommand {
 
     struct Add: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "add",
             abstract: "Add a running node that has not joined a cluster.",
             discussion: "Example: mocra cluster add 10.0.0.4:7000")
 
@@ -197,6 +202,7 @@ struct ClusterCommand: ParsableCommand {
 
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "remove",
             abstract: "Remove a member.",
             discussion: """
                 Its unfinished runs restart on other nodes. Its item files and dead letters stay on its disk.
@@ -217,6 +223,7 @@ struct ClusterCommand: ParsableCommand {
 
     struct Transfer: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "transfer",
             abstract: "Transfer leadership to another voter.",
             discussion: "Example: mocra cluster transfer node-2")
 

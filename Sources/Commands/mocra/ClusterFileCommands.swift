@@ -6,6 +6,7 @@ internal import MocraCrawlCommand
 extension ClusterCommand {
     struct Certs: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "certs",
             abstract: "Create a CA and node certificates for mutual TLS.",
             discussion: """
                 Writes ca.pem, ca.key, and NODE.pem and NODE.key for each node. An existing CA in the \
@@ -39,6 +40,7 @@ extension ClusterCommand {
 
     struct Recover: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "recover",
             abstract: "Make a stopped node the only member, after the majority is lost for good.",
             discussion: """
                 Without --force it only prints the node's log position; compare the survivors and recover \

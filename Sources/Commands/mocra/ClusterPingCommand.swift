@@ -7,6 +7,7 @@ internal import MocraEngine
 extension ClusterCommand {
     struct Ping: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "ping",
             abstract: "Measure the round trip to the members of a cluster.",
             discussion: """
                 By default a running node pings the other members. With --peers or --config, this command \

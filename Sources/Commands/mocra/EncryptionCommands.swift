@@ -41,7 +41,8 @@ struct EncryptionCommand: ParsableCommand {
     }
 
     struct Enable: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Encrypt a plain directory in place.")
+        static let configuration = CommandConfiguration(
+            commandName: "enable", abstract: "Encrypt a plain directory in place.")
 
         @OptionGroup var target: Target
 
@@ -58,7 +59,8 @@ struct EncryptionCommand: ParsableCommand {
     }
 
     struct Disable: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Decrypt a directory in place.")
+        static let configuration = CommandConfiguration(
+            commandName: "disable", abstract: "Decrypt a directory in place.")
 
         @OptionGroup var target: Target
 
@@ -78,6 +80,7 @@ struct EncryptionCommand: ParsableCommand {
 
     struct Rotate: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "rotate",
             abstract: "Wrap the data key with another key, without rewriting data.",
             discussion: """
                 The node may be running. Update its configuration before it restarts. Earlier backups still \

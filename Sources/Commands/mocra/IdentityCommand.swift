@@ -16,7 +16,8 @@ struct IdentityCommand: ParsableCommand {
         subcommands: [New.self, Rotate.self, Directory.self])
 
     struct New: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Create an identity file with a new key.")
+        static let configuration = CommandConfiguration(
+            commandName: "new", abstract: "Create an identity file with a new key.")
 
         @Argument(help: "The file to create. Keep it secret.")
         var file: String
@@ -36,6 +37,7 @@ struct IdentityCommand: ParsableCommand {
 
     struct Rotate: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "rotate",
             abstract: "Add a key that takes over later, and remove expired keys.",
             discussion: "Running crawls and nodes read the changed file by themselves.")
 
@@ -65,7 +67,8 @@ struct IdentityCommand: ParsableCommand {
     }
 
     struct Directory: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Print an identity's key directory.")
+        static let configuration = CommandConfiguration(
+            commandName: "directory", abstract: "Print an identity's key directory.")
 
         @Argument(help: "The identity file.")
         var file: String

@@ -28,20 +28,7 @@ struct Mocra: AsyncParsableCommand {
               13  Forced to stop
             """,
         version: "mocra \(Engine.version)",
-        groupedSubcommands: namedCommand.map { [CommandGroup(name: "", subcommands: [$0])] } ?? groups)
-
-    /// The subcommand that the first argument names, if any. Only it is given to the parser, because
-    /// inspecting all commands would take a sixth of a short command's time.
-    private static var namedCommand: (any ParsableCommand.Type)? {
-        guard CommandLine.arguments.count > 1 else { return nil }
-        let name: String = CommandLine.arguments[1]
-        for group in groups {
-            for command in group.subcommands where command.configuration.commandName == name {
-                return command
-            }
-        }
-        return nil
-    }
+        groupedSubcommands: groups)
 
     private static let groups: [CommandGroup] = [
         CommandGroup(

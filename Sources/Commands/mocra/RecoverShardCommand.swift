@@ -4,6 +4,7 @@ internal import MocraCrawlCommand
 extension ClusterCommand {
     struct RecoverShard: AsyncParsableCommand {
         static let configuration: CommandConfiguration = CommandConfiguration(
+            commandName: "recover-shard",
             abstract: "Continue a cluster shard whose journal is damaged, from the newest copy on any node.",
             discussion: """
                 Without --force it only says what may be missing afterwards. If you can restore the \

@@ -52,6 +52,7 @@ struct ShardCommand: AsyncParsableCommand {
 
     struct Export: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "export",
             abstract: "Copy a store shard's frontier, seen set and host state to a new file.")
 
         @Option(help: ArgumentHelp("The store shard, from 0 to 255.", valueName: "number"))
@@ -92,6 +93,7 @@ struct ShardCommand: AsyncParsableCommand {
 
     struct Drop: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "drop",
             abstract: "Delete an exported store shard from a stopped crawl.",
             discussion: "It refuses unless the file has the store shard's current state. Keep the file.")
 
@@ -110,6 +112,7 @@ struct ShardCommand: AsyncParsableCommand {
 
     struct Import: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "import",
             abstract: "Restore a dropped store shard to a stopped crawl.")
 
         @Argument(help: "The export that the store shard was dropped with.", completion: .file())

@@ -43,6 +43,13 @@ struct CommandDeclarationTests {
         }
     }
 
+    /// Deriving a name from its type makes Swift's runtime read all conformance records four times.
+    @Test func `every command states its name`() {
+        for command in commands(below: mocra.Mocra.self) {
+            #expect(command.configuration.commandName != nil, "\(command)")
+        }
+    }
+
     @Test func `validation rejects a flag that a command and its option group both declare`() {
         #expect(withGroups(Duplicate.self).count == 2)
         #expect(throws: (any Error).self) { try Duplicate._validate(parent: nil) }
