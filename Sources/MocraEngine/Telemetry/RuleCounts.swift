@@ -148,12 +148,14 @@ package struct RuleCounts: Sendable, Equatable {
         if counts.count >= Self.rulesMax, count.kind != .evidence, !count.rule.isEmpty, counts[key] == nil {
             key = Key(kind: count.kind, rule: Self.overflow)
         }
-        var total: RuleCount = counts[key] ?? RuleCount(kind: key.kind, rule: key.rule)
+        return Self.add(count, to: &counts[key, default: RuleCount(kind: key.kind, rule: key.rule)])
+    }
+
+    private static func add(_ count: RuleCount, to total: inout RuleCount) -> RuleCount {
         total.add(count)
-        if total.example.utf8.count > Self.exampleBytesMax {
-            total.example = String(decoding: total.example.utf8.prefix(Self.exampleBytesMax), as: UTF8.self)
+        if total.example.utf8.count > exampleBytesMax {
+            total.example = String(decoding: total.example.utf8.prefix(exampleBytesMax), as: UTF8.self)
         }
-        counts[key] = total
         return total
     }
 

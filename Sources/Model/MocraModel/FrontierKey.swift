@@ -59,6 +59,13 @@ package struct FrontierKey: Sendable, Hashable, Comparable {
         UInt32(bitPattern: Int32.max &- Int32(clamping: priority))
     }
 
+    /// Replaces `Hasher`, since each page looks up its key several times. No input chooses a sequence.
+    package func _rawHashValue(seed: Int) -> Int {
+        let product = (sequence ^ UInt64(truncatingIfNeeded: seed)).multipliedFullWidth(
+            by: 0x9E37_79B9_7F4A_7C15)
+        return Int(truncatingIfNeeded: product.high ^ product.low ^ host)
+    }
+
     package static func < (left: FrontierKey, right: FrontierKey) -> Bool {
         if left.host != right.host { return left.host < right.host }
         if left.order != right.order { return left.order < right.order }

@@ -50,8 +50,11 @@ package struct PendingRequest: Sendable {
     }
 
     /// Whether it is an ordinary link, which is stored like the other such links of its page.
-    package var isBare: Bool {
-        request.isBare && redirectChain.isEmpty && fallsBackFor == 0 && lineage == .root
+    package var isBare: Bool { request.isBare && isStoredBare }
+
+    /// As `isBare`, for a stored row. That has the step's number, whether or not the request named it.
+    package var isStoredBare: Bool {
+        request.isBareForItsStep && redirectChain.isEmpty && fallsBackFor == 0 && lineage == .root
     }
 
     /// Whether fetching it again later gives the same page. One that reads the server's session may not.

@@ -29,8 +29,13 @@ public struct Request: Sendable {
 
     private final class SharedDetails: Sendable {
         let value: Details
+        /// Whether all details but `node` have their defaults.
+        let hasOnlyNode: Bool
 
-        init(_ value: Details) { self.value = value }
+        init(_ value: Details, hasOnlyNode: Bool = false) {
+            self.value = value
+            self.hasOnlyNode = hasOnlyNode
+        }
     }
 
     /// Who has chosen a request's URL. It matters until the request is queued, and is not stored.
@@ -92,7 +97,11 @@ public struct Request: Sendable {
     /// The step that parses the response; nil for the step that made the request.
     public var node: NodeKey? {
         get { shared?.value.node }
-        set { details.node = newValue }
+        set {
+            var value = details
+            value.node = newValue
+            shared = SharedDetails(value, hasOnlyNode: shared?.hasOnlyNode ?? true)
+        }
     }
 
     /// The name of the session whose cookie jar it uses. Nil uses the module's jar, or any session of its
@@ -223,5 +232,8 @@ extension Request {
     }
 
     /// Whether it has nothing but its URL.
-    var isBare: Bool { shared == nil && priority == 0 && !dontFilter }
+    var isBare: Bool { shared == nil && isBareForItsStep }
+
+    /// As `isBare`, except that it may name its step.
+    var isBareForItsStep: Bool { shared?.hasOnlyNode != false && priority == 0 && !dontFilter }
 }

@@ -29,7 +29,7 @@ package final class StoreWriter: Sendable {
     /// before it fail with it, since their rows can no longer be told from its own.
     package final class Series: Sendable {
         /// Bounds what the submissions keep in memory until `finish`.
-        static let lengthMax: Int = 128
+        static let lengthMax: Int = 2_048
 
         let finish: @Sendable (inout StoreBatch) -> Void
 

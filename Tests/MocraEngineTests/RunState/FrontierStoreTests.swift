@@ -73,6 +73,27 @@ struct FrontierStoreTests {
         #expect(try store.rows(.frontier).count == 1 && frontier.counts.ledger.queued == 1)
     }
 
+    @Test func `requests that only name their step share a row, and others keep their details`() throws {
+        let frontier = try frontier()
+        var batch = StoreBatch()
+        let found = try (0..<5).map { number -> FrontierStore.Found in
+            var request = try Request("http://a.test/\(number)")
+            if number == 3 { request.meta["before"] = "1" }
+            request.node = SitePage.key
+            if number == 4 { request.meta["after"] = "1" }
+            let seed = FrontierStore.Candidate(
+                url: request.url, identity: request.identity(namespace: 0), depth: 0, priority: 0,
+                payload: PendingRequest(request: request, moduleIndex: 0, nodeIndex: 0))
+            return (seed, nil)
+        }
+        let queued = try frontier.admit(found, parentLog: 0, &batch).queued
+        try store.write(batch, durably: true)
+        #expect(try store.rows(.frontier).count == 3)
+        let rows = try queued.map { try #require(try frontier.queuedRow($0.key)) }
+        #expect(rows.map(\.request.url) == found.map(\.candidate.url) && rows.allSatisfy { $0.parent == nil })
+        #expect(rows.map(\.request.meta) == [[:], [:], [:], ["before": "1"], ["after": "1"]])
+    }
+
     /// The URL's latest state in the batch decides, not its earlier state.
     @Test func `a URL that is completed and found again in one write batch is not queued again`() throws {
         let frontier = try frontier()

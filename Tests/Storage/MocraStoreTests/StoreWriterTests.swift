@@ -158,8 +158,8 @@ private final class GatedStore: StoreWrapper {
 
     @Test func `a long series is finished in parts`() async throws {
         let store = GatedStore()
-        _ = try await write(Array(repeating: (true, false), count: 300), to: store)
-        #expect(store.batches == [1, 300 + 3])
+        _ = try await write(Array(repeating: (true, false), count: 2_050), to: store)
+        #expect(store.batches == [1, 2_050 + 2])
     }
 
     @Test func `a change that throws takes back its unfinished series, and nothing else`() async throws {

@@ -57,6 +57,8 @@ final class FrontierStore: @unchecked Sendable {
     var table: FrontierTable
     /// What the current change must tell the lane.
     var unannounced: StoredURLs = StoredURLs()
+    /// The counts that wait for `flush`.
+    private var unwrittenRules: RuleCounts = RuleCounts()
     private var row = RowWriter(capacity: 512)
 
     /// The pages of the run's earlier starts. Any thread may read it.
@@ -472,13 +474,7 @@ final class FrontierStore: @unchecked Sendable {
         if !delta.warnings.isEmpty {
             for warning in delta.warnings.sorted { warn(warning, &batch) }
         }
-        guard !delta.rules.isEmpty else { return }
-        for rule in delta.rules.all {
-            let total = counts.counters.rules.add(rule)
-            batch.put(
-                .meta, RuleRow.key(total) + PartitionRows.suffix(outbox.router.partition),
-                RuleRow.value(total))
-        }
+        if !delta.rules.isEmpty { unwrittenRules.add(contentsOf: delta.rules.all) }
     }
 
     /// Writes the rows that consecutive changes share: the counters, the hosts' logs and index, and the
@@ -488,6 +484,12 @@ final class FrontierStore: @unchecked Sendable {
         seen.flush(&batch)
         counts.seenEntries += seen.takeEntryCount()
         index?.flush(sequence: counts.frontierSequence, &batch)
+        for rule in exchange(&unwrittenRules, with: RuleCounts()).all {
+            let total = counts.counters.rules.add(rule)
+            batch.put(
+                .meta, RuleRow.key(total) + PartitionRows.suffix(outbox.router.partition),
+                RuleRow.value(total))
+        }
         row.removeAll()
         counts.write(to: &row)
         batch.put(.meta, countsKey, row.bytes)

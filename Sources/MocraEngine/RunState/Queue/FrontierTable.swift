@@ -121,7 +121,7 @@ package struct FrontierTable {
         if let closed = open.removeValue(forKey: host) { write(closed, &batch) }
         let sequence = layout == .sharded ? number * UInt64(FrontierSegment.membersMax) : number
         let key = FrontierKey(host: host, priority: row.priority, depth: depth, sequence: sequence)
-        if layout == .sharded, let candidate, candidate.identity != nil, candidate.payload.isBare {
+        if layout == .sharded, let candidate, candidate.identity != nil, candidate.payload.isStoredBare {
             open[host] = Open(row, like: candidate, at: key, omitsFingerprints: omitsFingerprints, &scratch)
         } else {
             write(key, Self.bytes(of: row), &batch)
@@ -298,7 +298,7 @@ extension FrontierCandidate where Payload == PendingRequest {
     /// Whether this is an ordinary link that differs from the ordinary link `other` only in its URL.
     borrowing func isSibling(of other: borrowing Self) -> Bool {
         let (new, old) = (subject, other.subject)
-        return depth == other.depth && priority == other.priority && new.payload.isBare
+        return depth == other.depth && priority == other.priority && new.payload.isStoredBare
             && new.payload.moduleIndex == old.payload.moduleIndex
             && new.payload.nodeIndex == old.payload.nodeIndex && new.payload.laps == old.payload.laps
             && new.payload.parent?.href == old.payload.parent?.href

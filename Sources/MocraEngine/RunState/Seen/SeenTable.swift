@@ -82,8 +82,8 @@ final class SeenTable {
     private static let rowBytes: Int = 8 << 10
     /// The most lookups that are prefetched. Their cached rows still fit into a log that is about to spill.
     private static let expectedMax: Int = 8_192
-    /// `trim` waits for a `flush`, so the hosts of consecutive changes must not pile up without one.
-    private static let touchedMax: Int = 16
+    /// The most hosts that are loaded while `trim` waits for a `flush`.
+    private static let loadedMax: Int = 16
     private static let hostOverheadBytes: Int = 320
     /// The cost of reading a row and of a lookup in `SeenRows`, as bytes of a log that take as long to read.
     private static let rowCostBytes: Int = 256
@@ -272,7 +272,7 @@ final class SeenTable {
     /// Ends the lookups that `expect` has announced.
     func endLookups(_ batch: inout StoreBatch) {
         // Prefetched rows are cached in the logs, which may have to spill before the next ones.
-        if hasPrefetched || touched.count > Self.touchedMax { flush(&batch) }
+        if hasPrefetched { flush(&batch) }
     }
 
     /// Adds the new rows of the changed hosts to the batch.
@@ -289,8 +289,10 @@ final class SeenTable {
         rows.flush(&batch)
     }
 
-    /// Frees the memory beyond the budget. Call it before a change: it does nothing between that and `flush`.
+    /// Frees the memory beyond the budget. Call it before a change. Until that is flushed it does nothing, unless
+    /// many hosts were loaded.
     func trim(_ batch: inout StoreBatch) throws(StoreError) {
+        if loadedCount > Self.loadedMax, !hasPrefetched { flush(&batch) }
         guard touched.isEmpty else { return }
         // Waiting links take the rest.
         let limit = layout == .indexed ? currentBytesMax() / 4 * 3 : currentBytesMax()
