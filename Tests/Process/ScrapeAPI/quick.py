@@ -159,6 +159,34 @@ def test_headers_stay_on_the_site(lab: Lab) -> None:
         assert other_seen[path] & options["headers"].keys() == {"Accept-Language"}
 
 
+def test_scrapes_share_no_cookie_header_or_page(lab: Lab) -> None:
+    cacheable = {"Cache-Control": "public, max-age=3600", "ETag": '"1"', "Set-Cookie": "set=1; Path=/"}
+    site = Site(lab, {"/": Reply("For acme", "text/plain", headers=cacheable)})
+    node = start_node(lab, {"download_config": {"enable_session": True}})
+    seen = []
+    site.observers.append(lambda request: request.path == "/" and seen.append(set(request.headers)))
+
+    def text(account: str, **options: Any) -> str:
+        return node.post(f"/v2/scrape?account={account}", {"url": site.url, **options})["data"]["markdown"]
+
+    assert text("acme", headers={"Authorization": "Bearer acme", "Cookie": "own=1"}) == "For acme"
+    site.pages["/"] = Reply("For anybody", "text/plain", headers=cacheable)
+    assert [text("zeta"), text("acme")] == ["For anybody"] * 2
+    private = {"Authorization", "Cookie", "If-None-Match"}
+    assert [names & private for names in seen] == [{"Authorization", "Cookie"}, set(), set()]
+
+
+def test_a_pause_refuses_scrapes_until_it_ends(lab: Lab) -> None:
+    site, node = Site(lab, {"/": links()}), start_node(lab)
+    node.post("/control/pause", {})
+    refusal(node, "/v2/scrape", {"url": site.url}, 503, "paused")
+    node.stop()
+    node.start()
+    refusal(node, "/v2/scrape", {"url": site.url}, 503, "paused")
+    node.post("/control/resume", {})
+    scrape(node, site.url)
+
+
 def test_crawls_and_maps(lab: Lab) -> None:
     other = Site(lab, {"/": links("/deeper")}, host="127.0.0.2")
     home = links("a", "b?page=2", "secret", "/blog/", other.url + "/", "a#part")
@@ -396,6 +424,28 @@ def test_mcp_batches(lab: Lab) -> None:
     assert empty["error"]["code"] == -32600 and [response["id"] for response in responses] == [1, 2, None]
     assert responses[0]["result"]["content"][0]["text"].endswith("Tea"), responses
     assert (responses[1]["result"], responses[2]["error"]["code"]) == ({}, -32600), responses
+
+
+def test_mcp_keeps_its_connection_and_outlasts_a_restart_of_its_node(lab: Lab) -> None:
+    site, node = Site(lab, {"/": Reply("Tea", "text/plain")}), start_node(lab)
+    (keys := lab.directory / "keys").touch(0o600)
+    keys.write_text(KEY)
+    command, pipe = [lab.binary, "mcp", "--api", node.api, "--key-file", keys], subprocess.PIPE
+    server = lab.enter_context(subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True))
+    lab.callback(server.kill)
+
+    def text() -> str:
+        params = {"name": "scrape", "arguments": {"url": site.url}}
+        message = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params}
+        print(json.dumps(message), file=server.stdin, flush=True)
+        return json.loads(server.stdout.readline())["result"]["content"][0]["text"]
+
+    assert text().endswith("Tea") and text().endswith("Tea")
+    # The other connection is the one that reads the metric.
+    wait_until("the kept connection", lambda: node.metric("mocra_api_connections") == 2)
+    node.kill()
+    node.start()
+    assert text().endswith("Tea")
 
 
 def test_a_cancelled_mcp_call_cancels_its_crawl(lab: Lab) -> None:
