@@ -32,16 +32,20 @@ final class SharedRecentTable<Value: Sendable>: Sendable {
         init(generationMax: Int) { table = Mutex(RecentTable(generationMax: generationMax)) }
     }
 
-    private let parts: [Part]
+    private let generationMax: Int
+    /// Each is made when it is first changed, since a short run uses few of them.
+    private let parts = InlineArray<16, AtomicLazyReference<Part>> { _ in AtomicLazyReference() }
 
-    init(generationMax: Int) { parts = (0..<16).map { _ in Part(generationMax: generationMax / 16) } }
+    init(generationMax: Int) { self.generationMax = generationMax }
 
-    subscript(key: UInt64) -> Value? { parts[Int(key >> 60)].table.withLock { $0[key] } }
+    subscript(key: UInt64) -> Value? { parts[Int(key >> 60)].load()?.table.withLock { $0[key] } }
 
     func update<Result: Sendable>(
         _ key: UInt64, default initial: @autoclosure () -> Value, _ change: @Sendable (inout Value) -> Result
     ) -> Result {
-        parts[Int(key >> 60)].table.withLock { $0.update(key, default: initial(), change) }
+        let index = Int(key >> 60)
+        let part = parts[index].load() ?? parts[index].storeIfNil(Part(generationMax: generationMax / 16))
+        return part.table.withLock { $0.update(key, default: initial(), change) }
     }
 }
 

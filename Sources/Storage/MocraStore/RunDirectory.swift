@@ -121,10 +121,12 @@ package struct RunDirectory: Sendable {
     /// rewrites them from the store. Only a run with its own store has its `run.json` synced, because
     /// `RunRecordWriter.load` prefers that file to the stored record.
     ///
-    /// - Parameter sibling: Another run's link. A hard link to it saves an inode.
+    /// - Parameters:
+    ///   - record: Nil for the link alone.
+    ///   - sibling: Another run's link. A hard link to it saves an inode.
     /// - Returns: Whether it has made the link.
     @discardableResult
-    func publish(_ record: [UInt8], linkTarget: String, like sibling: String? = nil) throws(StoreError)
+    func publish(_ record: [UInt8]?, linkTarget: String, like sibling: String? = nil) throws(StoreError)
         -> Bool
     {
         let isShared = sibling.map { unsafe linkat(AT_FDCWD, $0, AT_FDCWD, storePath, 0) == 0 } ?? false
@@ -132,6 +134,7 @@ package struct RunDirectory: Sendable {
         guard isLinked || errno == EEXIST else {
             throw StoreError(errno: errno, path: storePath, what: "cannot be created")
         }
+        guard let record else { return isLinked }
         do throws(FileDescriptor.Failure) {
             try DurableFile.replace(recordPath, record, durably: !isLinked && hasOwnStore)
         } catch {

@@ -103,6 +103,7 @@ package final class RunRecordWriter: Sendable {
     /// Stores a record. `then` is called once it is durable and the run's directory exists.
     ///
     /// - Parameter publishes: False leaves `run.json` as it is, for a state that may last only milliseconds.
+    ///   A new directory gets its link to the store in any case.
     package func write(
         _ id: String, publishes: Bool = true, _ encode: @escaping Encode, then: @escaping StoreWriter.Then
     ) {
@@ -183,12 +184,13 @@ package final class RunRecordWriter: Sendable {
 
     private func finish(_ prepared: Prepared, _ error: StoreError?) {
         if case .remove(let id, _) = prepared.request.change { removing.withLock { _ = $0.remove(id) } }
-        if error == nil, case .write(let id, _, publishes: true) = prepared.request.change,
-            !removing.withLock({ $0.contains(id) })
+        if error == nil, case .write(let id, _, let publishes) = prepared.request.change,
+            publishes || prepared.needsSync, !removing.withLock({ $0.contains(id) })
         {
             let run = RunDirectory(of: id, in: dataDirectory)
             do throws(StoreError) {
-                if try run.publish(prepared.record, linkTarget: linkTarget, like: lastLink.withLock { $0 }) {
+                let record = publishes ? prepared.record : nil
+                if try run.publish(record, linkTarget: linkTarget, like: lastLink.withLock { $0 }) {
                     lastLink.withLock { $0 = run.storePath }
                 }
             } catch {

@@ -150,7 +150,7 @@ final class APIServer: Sendable {
         exchange.route = route
         // Probes are never refused.
         if route.isProbe {
-            return try await APIThread.offload {
+            return try await GlobalPool.run {
                 try await route.handle(APICall(caller: APICaller(name: "")))
             }
         }
@@ -192,7 +192,7 @@ final class APIServer: Sendable {
         if route.isQuick, call.upload.count <= Self.quickBytesMax {
             return try await handle(call, by: route, request)
         }
-        return try await APIThread.offload { [call] in try await handle(call, by: route, request) }
+        return try await GlobalPool.run { [call] in try await handle(call, by: route, request) }
     }
 
     @concurrent private func handle(_ call: APICall, by route: APIRoute, _ request: HummingbirdCore.Request)

@@ -2,7 +2,7 @@ import NIOCore
 import NIOPosix
 
 /// The thread of the API's sockets. It also runs each connection's task, since every hop to the global pool
-/// and back wakes two threads. Work that may block or take long must leave it with `offload`.
+/// and back wakes two threads. Work that may block or take long must leave it for `GlobalPool`.
 final class APIThread: TaskExecutor {
     /// Shared by the process and never shut down: Hummingbird stops a server in a task that cannot be
     /// awaited, and that may still need the loop.
@@ -13,12 +13,5 @@ final class APIThread: TaskExecutor {
     func enqueue(_ job: consuming ExecutorJob) {
         let job = UnownedJob(job)
         loop.execute { unsafe job.runSynchronously(on: self.asUnownedTaskExecutor()) }
-    }
-
-    /// Runs `body` on the global pool.
-    static func offload<Value: Sendable>(_ body: @concurrent @Sendable () async throws -> Value)
-        async rethrows -> Value
-    {
-        try await withTaskExecutorPreference(globalConcurrentExecutor) { try await body() }
     }
 }

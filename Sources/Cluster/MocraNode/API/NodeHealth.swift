@@ -189,7 +189,7 @@ final class NodeHealth: Sendable {
         if let known = state.withLock({ $0.known }), known.at.milliseconds(to: now) < cacheMs {
             return known.readiness
         }
-        return await APIThread.offload { await checkReadiness(at: now) }
+        return await GlobalPool.run { await checkReadiness(at: now) }
     }
 
     private func checkReadiness(at now: LoopInstant) async -> Readiness {

@@ -33,6 +33,7 @@ final class AccountGate: Sendable {
     /// The run that an earlier request with the same id, or the same account and idempotency key, created.
     func knownRun(_ order: RunOrder) async -> RunRecord? {
         if let control { return control.knownRun(order) }
+        guard order.scopedKey != nil || order.id != nil else { return nil }
         return await manager.acceptedRun(order.scopedKey, id: order.id?.description)
     }
 

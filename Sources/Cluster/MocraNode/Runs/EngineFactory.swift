@@ -181,7 +181,11 @@ final class EngineFactory: Sendable {
     }
 
     /// Counts the dead letters in the store of a run that has no engine.
-    @concurrent func deadLetterCount(of id: String) async -> Int {
+    func deadLetterCount(of id: String) async -> Int {
+        await GlobalPool.run { countDeadLetters(of: id) }
+    }
+
+    private func countDeadLetters(of id: String) -> Int {
         do throws(StoreError) {
             let store = try RunDirectory(files.directory(of: id)).openForReading(in: runtime.store)
             defer { store.close() }

@@ -35,6 +35,8 @@ actor RunManager: RunDispatcher {
     let log: Logger
     private let onStuck: @Sendable (String) -> Void
     private let thread = NamedThread(name: "mocra-runs")
+    /// A task without this preference resumes on the actor by way of another thread.
+    private var ownTasks: NamedThreadTasks { NamedThreadTasks(thread) }
     var table: RunTableMachine
     var archive: RecordArchive
     var retention = RunRetention()
@@ -175,19 +177,25 @@ actor RunManager: RunDispatcher {
         }
     }
 
+    /// Stores a run's first record. If the run can start at once, that record also serves for its start.
     private func persistNew(_ record: RunRecord, dropped: String?) async throws(NodeError) {
-        _ = table.hold(record.id)
         unconfirmed[record.id] = []
         defer { for waiter in unconfirmed.removeValue(forKey: record.id) ?? [] { waiter.resume() } }
-        do throws(NodeError) {
-            try await records.write(record)
-        } catch {
+        beginNext()
+        let isQueued = table.hold(record.id)
+        let failure = await withTaskExecutorPreference(ownTasks) {
+            await records.attemptWrite(table.runs[record.id] ?? record, publishes: isQueued)
+        }
+        if let failure {
+            // This frees the run's turn at its circuit breaker.
+            if !isQueued { table.ended(record.id, .outcome(.stopped), nil, isStopping: true, at: .now()) }
             table.forget(record.id, dropped: dropped)
             resumeWaiters(of: record.id)
             resumeForRoom()
-            throw error
+            beginNext()
+            throw failure
         }
-        table.release(record.id, hasMore: false)
+        if isQueued { table.release(record.id, hasMore: false) }
     }
 
     /// The run with this idempotency key or id, once it is durable.
@@ -243,7 +251,9 @@ actor RunManager: RunDispatcher {
         while let record = table.next(at: now, unless: isHeldBack) {
             grants?.recordChanged(record.id)
             resumeForRoom()
-            tasks[record.id] = Task { [run = ActiveRun(record)] in await self.execute(run) }
+            tasks[record.id] = Task(executorPreference: ownTasks) { [self, run = ActiveRun(record)] in
+                await execute(run)
+            }
         }
         let waitingStreams = table.lacksStreamSlot ? table.readyStreams(at: now, isHeldBack).count : 0
         factory.isSlotWanted.store(waitingStreams > 0, ordering: .relaxed)
@@ -289,7 +299,8 @@ actor RunManager: RunDispatcher {
 
     /// Starts the run in a separate task, because a task keeps the memory of its deepest call until it ends.
     private func execute(_ run: ActiveRun) async {
-        guard let engine = await Task(operation: { await start(run) }).value else { return }
+        let starting = Task(executorPreference: ownTasks) { await self.start(run) }
+        guard let engine = await starting.value else { return }
         let clock = run.record.job == nil ? nil : Task { await JobClock.run(for: run.record, on: self) }
         await engine.waitForEnd()
         clock?.cancel()
@@ -300,15 +311,20 @@ actor RunManager: RunDispatcher {
     /// Creates and starts the run's engine. If that fails, it records the run's end and returns nil.
     @inline(never) private func start(_ run: ActiveRun) async -> Engine? {
         let record = run.record
+        let isNew = unconfirmed[record.id] != nil
+        guard await acceptedRun(nil, id: record.id) != nil else {
+            tasks[record.id] = nil
+            return nil
+        }
         publishLater(record.id)
         do {
-            try await records.write(table.runs[record.id] ?? record, publishes: false)
+            if !isNew { try await records.write(table.runs[record.id] ?? record, publishes: false) }
             noteSettings(of: record)
             let engine = try await record.building { [factory] in try factory.engine(for: record) }
             begin(engine, of: record)
             tracings[record.id] = factory.tracer?.follow(
                 record, engine.events(buffering: RunTracer.eventsMax))
-            try await engine.start(options(for: record))
+            try await GlobalPool.run { [options = options(for: record)] in try await engine.start(options) }
             return engine
         } catch {
             await conclude(record, .failure(error))
@@ -318,7 +334,7 @@ actor RunManager: RunDispatcher {
 
     @inline(never) private func finish(_ run: ActiveRun, _ engine: Engine) async {
         do {
-            await conclude(run.record, .success(try await engine.finish()))
+            await conclude(run.record, .success(try await GlobalPool.run { try await engine.finish() }))
         } catch {
             await conclude(run.record, .failure(error))
         }

@@ -215,8 +215,13 @@ final class DurableRun: Sendable {
 
     /// Writes rows that the ledger does not count, without waiting, in order with the other changes of
     /// `host`. Nil: they belong to no host.
-    func write(host: Substring?, _ rows: @escaping @Sendable (inout StoreBatch) -> Void) {
-        partitions.write(to: host.map(partitions.owner(ofHost:)) ?? 0) { _, batch in rows(&batch) }
+    func write(
+        host: Substring?, timing: StoreWriter.Timing = .now,
+        _ rows: @escaping @Sendable (inout StoreBatch) -> Void
+    ) {
+        partitions.write(to: host.map(partitions.owner(ofHost:)) ?? 0, timing: timing) { _, batch in
+            rows(&batch)
+        }
     }
 
     /// Stores cookie changes that belong to no page's commit.

@@ -48,7 +48,8 @@ struct HostRecords {
 
     func save(_ rules: RobotsRules, of home: WebURL) {
         let row = StoredSite.row(rules, of: home, for: agent, at: .now())
-        durable.write(host: home.host) { $0.put(.meta, row.key, row.value) }
+        // The commit of the host's next page follows, and a crash before it only repeats the fetch.
+        durable.write(host: home.host, timing: .withNext) { $0.put(.meta, row.key, row.value) }
     }
 
     func save(_ pause: StoredSite.Pause, of host: Substring) {

@@ -135,10 +135,10 @@ final class StorePartitions: Sendable {
 
     /// As `submit`, where an error ends the run.
     func write<Value: Sendable>(
-        to index: Int, isPage: Bool = false, _ change: @escaping Change<Value>,
-        then: @escaping @Sendable (Value) -> Void = { _ in }
+        to index: Int, isPage: Bool = false, timing: StoreWriter.Timing = .now,
+        _ change: @escaping Change<Value>, then: @escaping @Sendable (Value) -> Void = { _ in }
     ) {
-        submit(to: index, isPage: isPage, change) { [coordinator] result in
+        submit(to: index, isPage: isPage, timing: timing, change) { [coordinator] result in
             switch result {
             case .success(let value): then(value)
             case .failure(let error): coordinator.end(.failed(.store(error)))

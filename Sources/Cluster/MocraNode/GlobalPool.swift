@@ -1,0 +1,9 @@
+/// Swift's shared threads, for the tasks that prefer a thread of the node.
+enum GlobalPool {
+    /// Runs work that may block or take long.
+    static func run<Value: Sendable>(_ body: @concurrent @Sendable () async throws -> Value) async rethrows
+        -> Value
+    {
+        try await withTaskExecutorPreference(globalConcurrentExecutor) { try await body() }
+    }
+}
