@@ -7,6 +7,8 @@
 #include "references.h"
 
 enum { REPLACEMENT = 0xfffd, CODE_POINT_MAX = 0x10ffff };
+// The longest names of character references, without a semicolon. The standard will add no more.
+enum { NAME_BYTES_MAX = 31, OLD_NAME_BYTES_MAX = 6 };
 
 static bool has_references(mocra_html_form form) {
     return form == MOCRA_HTML_FORM_DATA || form == MOCRA_HTML_FORM_RCDATA ||
@@ -187,18 +189,21 @@ static size_t take_number(const uint8_t *data, size_t length, uint8_t *out, size
     return at;
 }
 
-// The first reference in [low, high) whose byte at `depth` is at least `byte`. All names in the range share
-// their first `depth` bytes.
-static size_t lower_bound(size_t low, size_t high, size_t depth, unsigned byte) {
+// The reference with exactly this name, which has no NUL; NULL if there is none.
+static const mocra_html_reference *find_reference(const uint8_t *name, size_t length) {
+    size_t low = 0, high = MOCRA_HTML_REFERENCES;
     while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        const char *name = mocra_html_reference_names + mocra_html_references[middle].name;
-        if ((uint8_t)name[depth] < byte)
+        size_t middle = (low + high) / 2, at = 0;
+        const uint8_t *known =
+            (const uint8_t *)mocra_html_reference_names + mocra_html_references[middle].name;
+        while (at < length && known[at] == name[at]) at++;
+        if (at == length && known[at] == '\0') return &mocra_html_references[middle];
+        if (at < length && known[at] < name[at])
             low = middle + 1;
         else
             high = middle;
     }
-    return low;
+    return NULL;
 }
 
 // Decodes the longest named reference after an ampersand. Returns the bytes consumed, or 0 for none.
@@ -213,21 +218,14 @@ static size_t take_name(const uint8_t *data, size_t length, mocra_html_form form
         out[(*written)++] = data[0] == 'a' ? '&' : '"';
         return data[0] == 'a' ? 4 : 5;
     }
-    size_t low = 0;
-    size_t high = MOCRA_HTML_REFERENCES;
     size_t matched = 0;
+    while (matched < length && matched < NAME_BYTES_MAX && is(data[matched], LETTER | DIGIT)) matched++;
     const mocra_html_reference *found = NULL;
-    // Stop at a NUL, which would match the terminator of a name in the table.
-    for (size_t depth = 0; depth < length && data[depth] != '\0'; depth++) {
-        low = lower_bound(low, high, depth, data[depth]);
-        high = lower_bound(low, high, depth, data[depth] + 1u);
-        if (low == high) break;
-        // A name that ends here sorts first in the remaining range.
-        const mocra_html_reference *first = &mocra_html_references[low];
-        if (mocra_html_reference_names[first->name + depth + 1] == '\0') {
-            found = first;
-            matched = depth + 1;
-        }
+    if (matched < length && data[matched] == ';') found = find_reference(data, ++matched);
+    if (found == NULL) {
+        // Only some old names need no semicolon, and so may be the start of a longer word.
+        if (matched > OLD_NAME_BYTES_MAX) matched = OLD_NAME_BYTES_MAX;
+        while (matched > 1 && (found = find_reference(data, matched)) == NULL) matched--;
     }
     if (found == NULL) return 0;
     // Section 13.2.5.73, for the sake of old URLs such as "?a=1&copy=2".

@@ -1,6 +1,8 @@
 internal import CMocraContent
 
 /// The first pass: decides what each node is to a reader, and notes what it contains.
+///
+/// All its methods are `mutating`, because the compiler copies the whole pass for a call of any other.
 struct RolePass: Visitor, ~Escapable {
     private let page: Page
     private let keep: Span<UInt8>
@@ -67,7 +69,7 @@ struct RolePass: Visitor, ~Escapable {
     }
 
     /// A script is left to its role, because it may hold a formula of the text around it.
-    private func isKept(_ node: Node) -> Bool {
+    private mutating func isKept(_ node: Node) -> Bool {
         if keep.isEmpty { return true }
         return keep[Int(node)] != 0 || tree[node].tag == .script
     }
@@ -124,7 +126,7 @@ extension RolePass {
         return facts
     }
 
-    private func facts(ofText node: Node) -> Facts {
+    private mutating func facts(ofText node: Node) -> Facts {
         var gap = false
         var text = tree.source(node).droppingBlanks(gap: &gap)
         if text.first == "&" { text = tree.text(node).droppingBlanks() }
@@ -135,7 +137,7 @@ extension RolePass {
     }
 
     /// A node outside the selection still separates the words around it, and a cell still fills its column.
-    private func facts(ofUnselected node: Node) -> Facts {
+    private mutating func facts(ofUnselected node: Node) -> Facts {
         if tree[node].isText { return Facts(role: tree.isBlank(node) ? .text : .skip) }
         let tag = tree[node].tag
         guard node != 0, !tag.isTablePart || tag == .table, tree.role(ofElement: node).isBlock,
@@ -145,7 +147,7 @@ extension RolePass {
         return Facts(role: tag == .li ? .item : .block)
     }
 
-    private func isLeftOut(_ node: Node, _ hints: Hints) -> Bool {
+    private mutating func isLeftOut(_ node: Node, _ hints: Hints) -> Bool {
         switch tree[node].tag {
         // Pages hide these only until a script has run.
         case .html, .body: return false
@@ -183,14 +185,14 @@ extension RolePass {
     }
 
     /// An icon in a link or button names an action, and says nothing about the content.
-    private func isIcon(_ node: Node) -> Bool {
+    private mutating func isIcon(_ node: Node) -> Bool {
         guard depths.pre == 0, depths.control == 0 || depths.cell > 0 else { return false }
         return !tree.label(of: node, isInCell: depths.cell > 0).isEmpty
     }
 
     /// Adds the styles that reach a node from its parent. An inline element that only a style strikes out is
     /// like `del`.
-    private func inheritStyle(_ facts: inout Facts, at node: Node) {
+    private mutating func inheritStyle(_ facts: inout Facts, at node: Node) {
         if facts.hints.has(.struck), facts.role == .inline || facts.role == .strike, depths.pre == 0 {
             facts.role = .strike
             facts.hints -= .struck
@@ -209,7 +211,7 @@ extension RolePass {
     }
 
     /// The children of a flex or grid container have boxes of their own.
-    private func isBoxed(_ node: Node) -> Bool {
+    private mutating func isBoxed(_ node: Node) -> Bool {
         let links = tree[node]
         guard node != page.root, links.previous != 0, page[links.parent].hints.has(.container) else {
             return false
@@ -221,7 +223,7 @@ extension RolePass {
 // MARK: After a node's content
 
 extension RolePass {
-    private func finalRole(of node: Node) -> Role {
+    private mutating func finalRole(of node: Node) -> Role {
         let facts = page[node]
         let tag = tree[node].tag
         if facts.role == .table { return page.settleTable(node) }
@@ -240,7 +242,7 @@ extension RolePass {
     }
 
     @inline(__always)
-    private func addToParent(_ node: Node) {
+    private mutating func addToParent(_ node: Node) {
         let facts = page[node]
         guard facts.role != .skip else {
             page[node].contents = []
