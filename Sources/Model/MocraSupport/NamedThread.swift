@@ -113,11 +113,16 @@ import Glibc
     }
 
     fileprivate func push(_ job: Job) {
+        // The job may free this object's owner before the signal, and an executor's caller holds no reference.
+        let reference = unsafe Unmanaged.passRetained(self)
+        defer { unsafe reference.release() }
         unsafe pthread_mutex_lock(mutex)
         jobs.append(job)
         // The thread waits only when the queue is empty, so only the first job must wake it.
-        if jobs.count == 1 { unsafe pthread_cond_signal(condition) }
+        let wakes = jobs.count == 1
         unsafe pthread_mutex_unlock(mutex)
+        // A woken thread often preempts its waker. With the mutex still held, it would go back to sleep.
+        if wakes { unsafe pthread_cond_signal(condition) }
     }
 
     private func run(number: Int) {
