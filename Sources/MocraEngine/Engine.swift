@@ -49,6 +49,15 @@ public final class Engine: Sendable {
         try register(ModuleParts(module))
     }
 
+    /// As `register`, for a module whose `preProcess` and `postProcess` do nothing. Calling each within its
+    /// time limit takes two tasks and a timer.
+    package func register(withoutHooks module: some Module) throws(EngineError) {
+        var parts = ModuleParts(module)
+        parts.preProcess = nil
+        parts.postProcess = nil
+        try register(parts)
+    }
+
     /// Validates a module that was declared in a file, and adds it.
     ///
     /// Errors: `EngineError.module`; `alreadyRun` once the run began.

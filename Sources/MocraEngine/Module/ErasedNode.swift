@@ -37,8 +37,9 @@ struct ErasedNode: Sendable {
     init<N: Node>(_ node: N) {
         key = N.key
         type = ObjectIdentifier(N.self)
-        inputType = "\(N.Input.self)"
         takesNoInput = N.Input.self == NoInput.self
+        // Describing a type is slow, and most steps take no input.
+        inputType = takesNoInput ? "NoInput" : "\(N.Input.self)"
         bodyBytesMax = N.bodyBytesMax
         lapsMax = N.lapsMax
         sinks = N.sinks

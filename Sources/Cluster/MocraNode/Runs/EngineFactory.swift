@@ -267,7 +267,7 @@ final class EngineFactory: Sendable {
                 throw NodeError.noModule(name, nearest: nil)
             }
             if let scrape {
-                try engine.register(scrape)
+                try scrape.register(with: engine)
             } else if let job {
                 try job.register(with: engine)
             } else {

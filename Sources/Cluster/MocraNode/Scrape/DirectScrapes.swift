@@ -6,6 +6,7 @@ import Synchronization
 /// its shared politeness and robots.txt files.
 final class DirectScrapes: Sendable {
     private final class DocumentSink: Sink {
+        let name: String = "DocumentSink"
         let lines = Mutex<[UInt8]>([])
 
         func write(_ items: ItemBatch) async throws(SinkError) { lines.withLock { $0 = items.lines } }

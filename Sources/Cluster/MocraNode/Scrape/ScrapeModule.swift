@@ -81,6 +81,11 @@ struct ScrapeModule: Module {
         }
     }
 
+    /// Only a job has anything to prepare.
+    func register(with engine: Engine) throws(EngineError) {
+        if results == nil { try engine.register(withoutHooks: self) } else { try engine.register(self) }
+    }
+
     /// Restores a resumed crawl's document count from its item file. The count may lack documents that the
     /// sink has yet to write, so the crawl can exceed its limit. Status responses leave out the excess.
     func preProcess(_ context: ModuleContext) async throws {

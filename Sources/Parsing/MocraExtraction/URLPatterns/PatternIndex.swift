@@ -8,10 +8,9 @@ final class PatternIndex: Sendable {
     /// Setting this bit of each byte makes a key ignore case.
     private static let caseBits: UInt32 = 0x2020_2020
     /// Many URLs have these keys, so they rule out little.
-    private static let commonKeys: Set<UInt32> = Set(
-        ["https://www.", "http://", ".com/", ".org/", ".net/", "/index.html", "/index.php?"].flatMap {
-            keys(of: Array($0.utf8))
-        })
+    private static let commonUses: [UInt32: Int] = Dictionary(
+        ["https://www.", "http://", ".com/", ".org/", ".net/", "/index.html", "/index.php?"]
+            .flatMap { keys(of: Array($0.utf8)) }.map { ($0, 1_000) }, uniquingKeysWith: max)
     /// The long s and the Kelvin sign match ASCII letters in a pattern that ignores case.
     private static let foldedLetters: [[UInt8]] = [Array("\u{17F}".utf8), Array("\u{212A}".utf8)]
 
@@ -29,7 +28,7 @@ final class PatternIndex: Sendable {
         self.patterns = patterns
         let required: [RequiredText] = patterns.map { RequiredText($0.description) }
         ignoresCase = required.contains { $0.ignoresCase }
-        var uses: [UInt32: Int] = Dictionary(uniqueKeysWithValues: Self.commonKeys.map { ($0, 1_000) })
+        var uses: [UInt32: Int] = Self.commonUses
         for each in required {
             for key in Set(each.choices.joined().flatMap(Self.keys)) { uses[key, default: 0] += 1 }
         }
