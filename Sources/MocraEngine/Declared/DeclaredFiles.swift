@@ -36,7 +36,7 @@ struct DeclaredFiles: Sendable {
 
     /// Emits an item, or requests its first file. Outside a crawl, the files remain URLs.
     func emit(
-        _ values: [(name: String, value: DeclaredValue)], of fields: [DeclaredField], on page: WebURL,
+        _ values: [DeclaredValue], of fields: [DeclaredField], on page: WebURL,
         _ context: ParseContext, to output: inout NodeOutput
     ) throws {
         var writer = JSONWriter()
@@ -54,8 +54,8 @@ struct DeclaredFiles: Sendable {
             output.warn(.fileFailed(url.href, failure))
         }
         writer.beginObject()
-        for (field, (name, value)) in zip(fields, values) {
-            writer.key(name)
+        for (field, value) in zip(fields, values) {
+            writer.key(field.name)
             if !field.isFile {
                 writer.value(value)
             } else if field.kind == .list, value != .null {

@@ -158,7 +158,7 @@ struct DeclaredNode: Sendable {
         let charset = !edges.isEmpty && page.isHTML ? page.document.queryEncoding : .utf8
         for (ordinal, item) in items.enumerated().dropFirst(repeatedItems) {
             if let files {
-                try files.emit(item.fields, of: fields, on: page.url, context, to: &output)
+                try files.emit(item.values, of: fields, on: page.url, context, to: &output)
             } else if emits, !fields.isEmpty {
                 output.emit(item)
             }
@@ -219,8 +219,8 @@ struct DeclaredNode: Sendable {
             var writer = JSONWriter()
             writer.beginArray()
             // A placeholder such as {{page.url}} would make every page look new.
-            for (field, found) in zip(fields, item.fields) {
-                if field.readsPage { writer.value(found.value) }
+            for (field, value) in zip(fields, item.values) {
+                if field.readsPage { writer.value(value) }
                 if field.kind == .list { isList = true }
             }
             writer.endArray()
@@ -287,8 +287,8 @@ struct DeclaredNode: Sendable {
         _ problems: inout FieldProblems, _ pageValues: inout DeclaredField.PageValues, matched: inout [Bool]
     ) throws -> Result<DeclaredItem, MissingRequiredFields> {
         // An item without any field from the page is never considered empty.
-        var item = DeclaredItem()
-        item.fields.reserveCapacity(fields.count)
+        var item = DeclaredItem(fields: fields)
+        item.values.reserveCapacity(fields.count)
         item.isEmpty = fields.contains(where: \.readsPage)
         var missing: [String] = []
         for (index, field) in fields.enumerated() {
@@ -296,12 +296,12 @@ struct DeclaredNode: Sendable {
             guard let found else {
                 if !field.readsPage { matched[index] = true }
                 if field.isRequired, field.fallback == nil { missing.append(field.name) }
-                item.fields.append((field.name, field.fallback ?? .null))
+                item.values.append(field.fallback ?? .null)
                 continue
             }
             matched[index] = true
             if field.readsPage { item.isEmpty = false }
-            item.fields.append((field.name, found))
+            item.values.append(found)
         }
         return missing.isEmpty ? .success(item) : .failure(MissingRequiredFields(names: missing))
     }
@@ -353,19 +353,24 @@ private struct MissingRequiredFields: Error, CustomStringConvertible {
 
 /// An item, with its fields in declaration order.
 private struct DeclaredItem: JSONRepresentable {
-    var fields: [(name: String, value: DeclaredValue)] = []
+    let fields: [DeclaredField]
+    /// One for each field.
+    var values: [DeclaredValue] = []
     /// Whether none of its fields was found on the page.
     var isEmpty = true
 
-    var bytes: Int { fields.reduce(0) { $0 + $1.value.bytes } }
+    var bytes: Int { values.reduce(0) { $0 + $1.bytes } }
 
     func input(_ page: WebURL) -> DeclaredInput {
-        DeclaredInput(fields: Dictionary(fields.map { ($0.name, $0.value) }) { $1 }, page: page.href)
+        DeclaredInput(fields: Dictionary(zip(fields.lazy.map(\.name), values)) { $1 }, page: page.href)
     }
 
     func writeJSON(to writer: inout JSONWriter) {
         writer.beginObject()
-        for (name, value) in fields { writer.field(name, value) }
+        for index in values.indices {
+            writer.key(fields[index].name)
+            values[index].writeJSON(to: &writer)
+        }
         writer.endObject()
     }
 }

@@ -105,7 +105,7 @@ public struct ModuleTester: Sendable {
     }
 
     private static func lines(_ items: ItemBatch) -> [String] {
-        items.lines.split(separator: UInt8(ascii: "\n")).map { String(decoding: $0, as: UTF8.self) }
+        items.splitLines.map { String(copying: $0.span) }
     }
 
     // MARK: A run
