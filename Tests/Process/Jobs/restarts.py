@@ -1,5 +1,6 @@
-"""What a node shows of its runs after a restart."""
+"""What a node has stored of its runs, and shows of them after a restart."""
 
+import json
 import threading
 
 from Content.sites import Reply, Site
@@ -19,3 +20,32 @@ def test_a_killed_run_has_its_pages_as_soon_as_the_node_answers(lab: Lab) -> Non
     node.start()
     figures = node.runs()[0]["figures"]
     assert (figures["pages"], figures["ledger"]["done"], figures["ledger"]["discovered"]) == (2, 2, 3)
+
+
+def test_a_run_that_starts_at_once_is_stored_when_it_is_accepted(lab: Lab) -> None:
+    site, release = Site(lab, {"/": Reply("<h1>Home</h1>")}), threading.Event()
+    lab.callback(release.set)
+    site.observers.append(lambda _: release.wait())
+    node = lab.node("n1", {"modules": [site_module("site", site.url + "/")]}).start()
+    wait_until("the warm-up", lambda: node.get("/ready"))
+    run = node.dispatch("site")
+    node.kill()
+    release.set()
+    node.start()
+    assert node.wait_for_run(run)["starts"] == 2
+    assert json.loads((node.data / "runs" / run / "run.json").read_text())["state"] == "completed"
+    assert len((node.data / "runs" / run / "items.jsonl").read_text().splitlines()) == 1
+
+
+def test_a_run_whose_record_cannot_be_written_does_not_start(lab: Lab) -> None:
+    site = Site(lab, {"/": Reply("<h1>Home</h1>")})
+    config = {"modules": [site_module("site", site.url + "/")], "crawler": {"task_concurrency": 1}}
+    node = lab.node("n1", config).start()
+    wait_until("the warm-up", lambda: node.get("/ready"))
+    (runs := node.data / "runs").rmdir()
+    runs.touch()
+    assert node.request("POST", "/tasks/dispatch", {"module": "site"}).status >= 500
+    runs.unlink()
+    runs.mkdir()
+    run = node.wait_for_run(node.dispatch("site"))
+    assert (node.runs(), site.paths) == ([run], ["/"])

@@ -52,7 +52,7 @@ actor RunManager: RunDispatcher {
     private var tracings: [String: Task<Void, Never>] = [:]
     private var roomWaiters: [Int: CheckedContinuation<Void, Never>] = [:]
     private var endWaiters: [String: [CheckedContinuation<Void, Never>]] = [:]
-    /// New runs whose first record is being written, with the repeated requests that wait for that.
+    /// New runs whose first record is being written, with the tasks that wait for that.
     private var unconfirmed: [String: [CheckedContinuation<Void, Never>]] = [:]
     private var waitersMade = 0
     /// False while the node warms up: runs are accepted, but none starts.
@@ -187,6 +187,7 @@ actor RunManager: RunDispatcher {
             await records.attemptWrite(table.runs[record.id] ?? record, publishes: isQueued)
         }
         if let failure {
+            tasks.removeValue(forKey: record.id)?.cancel()
             // This frees the run's turn at its circuit breaker.
             if !isQueued { table.ended(record.id, .outcome(.stopped), nil, isStopping: true, at: .now()) }
             table.forget(record.id, dropped: dropped)
@@ -299,7 +300,13 @@ actor RunManager: RunDispatcher {
 
     /// Starts the run in a separate task, because a task keeps the memory of its deepest call until it ends.
     private func execute(_ run: ActiveRun) async {
-        let starting = Task(executorPreference: ownTasks) { await self.start(run) }
+        let isNew = unconfirmed[run.record.id] != nil
+        if isNew, !Task.isCancelled {
+            await withCheckedContinuation { unconfirmed[run.record.id]?.append($0) }
+        }
+        // Only `persistNew` cancels this task, if the run's first record could not be written.
+        guard !Task.isCancelled else { return }
+        let starting = Task(executorPreference: ownTasks) { await self.start(run, isStored: isNew) }
         guard let engine = await starting.value else { return }
         let clock = run.record.job == nil ? nil : Task { await JobClock.run(for: run.record, on: self) }
         await engine.waitForEnd()
@@ -309,16 +316,13 @@ actor RunManager: RunDispatcher {
     }
 
     /// Creates and starts the run's engine. If that fails, it records the run's end and returns nil.
-    @inline(never) private func start(_ run: ActiveRun) async -> Engine? {
+    ///
+    /// - Parameter isStored: Whether its stored record already says that it is running.
+    @inline(never) private func start(_ run: ActiveRun, isStored: Bool) async -> Engine? {
         let record = run.record
-        let isNew = unconfirmed[record.id] != nil
-        guard await acceptedRun(nil, id: record.id) != nil else {
-            tasks[record.id] = nil
-            return nil
-        }
         publishLater(record.id)
         do {
-            if !isNew { try await records.write(table.runs[record.id] ?? record, publishes: false) }
+            if !isStored { try await records.write(table.runs[record.id] ?? record, publishes: false) }
             noteSettings(of: record)
             let engine = try await record.building { [factory] in try factory.engine(for: record) }
             begin(engine, of: record)
