@@ -115,6 +115,28 @@ struct FetchLoadTests {
         }
     }
 
+    @Test("bodies of several buffers that are read in turns on the loop stay apart")
+    func joinedBodies() async throws {
+        let origin = try ScriptedOrigin { .html(String(repeating: $0.target, count: 100_000)) }
+        try await withFetcher { fetcher in
+            let loop = fetcher.loops[0]
+            let letters = try await withTaskExecutorPreference(loop.taskExecutor) {
+                var letters: [UInt8] = []
+                for (one, other) in [("/a", "/b"), ("/c", "/d")] {
+                    let first = try await loop.fetch(FetchRequest(try WebURL(origin.url(one))))
+                    let second = try await loop.fetch(FetchRequest(try WebURL(origin.url(other))))
+                    func last(_ body: RawSpan) -> UInt8 {
+                        unsafe body.withUnsafeBytes { unsafe $0.last ?? 0 }
+                    }
+                    letters += [first.withBody(last), first.withBody(last), second.withBody(last)]
+                    letters.append(first.withBody { body in second.withBody { _ in last(body) } })
+                }
+                return letters
+            }
+            #expect(String(decoding: letters, as: UTF8.self) == "aabaccdc")
+        }
+    }
+
     @Test("a batch of fetches reports each one's completion once, on success or failure")
     func batch() async throws {
         let refused = try RefusedPort()
