@@ -178,12 +178,12 @@ def test_scrapes_share_no_cookie_header_or_page(lab: Lab) -> None:
 
 def test_a_pause_refuses_scrapes_until_it_ends(lab: Lab) -> None:
     site, node = Site(lab, {"/": links()}), start_node(lab)
-    node.post("/control/pause", {})
+    node.post("/control/pause", {"scope": "node"})
     refusal(node, "/v2/scrape", {"url": site.url}, 503, "paused")
     node.stop()
     node.start()
     refusal(node, "/v2/scrape", {"url": site.url}, 503, "paused")
-    node.post("/control/resume", {})
+    node.post("/control/resume", {"scope": "node"})
     scrape(node, site.url)
 
 
