@@ -8,8 +8,6 @@ struct StubPage: Sendable, Equatable {
     /// "Loading".
     static let noticeBytesMax = 200
     private static let blankBytesMax = 16
-    /// The length of the shortest word that it looks for.
-    private static let wordBytesMin: Int = 6
 
     private(set) var hasScript = false
     private(set) var hasRefresh = false
@@ -22,20 +20,29 @@ struct StubPage: Sendable, Equatable {
 
     /// Nil for a page with content. Complexity: O(n).
     init?(_ body: Span<UInt8>, textBytesMax: Int = noticeBytesMax) {
-        var index = 0
+        // Most pages have content, so their words are not read.
+        guard scan(body, textBytesMax: textBytesMax, readsWords: false) else { return nil }
+        _ = scan(body, textBytesMax: textBytesMax, readsWords: true)
+    }
+
+    /// Returns false as soon as the page has too much text.
+    private mutating func scan(_ body: Span<UInt8>, textBytesMax: Int, readsWords: Bool) -> Bool {
+        var (index, count): (Int, Int) = (0, 0)
         while index < body.count {
             if body[index] == UInt8(ascii: "<") {
-                index = element(body, at: index + 1)
+                index = element(body, at: index + 1, readsWords: readsWords)
                 continue
             }
-            let (start, before) = (index, textBytes)
+            let start = index
             while index < body.count, body[index] != UInt8(ascii: "<") {
-                if !ASCII.isWhitespace(body[index]) { textBytes += 1 }
-                guard textBytes <= textBytesMax else { return nil }
+                if !ASCII.isWhitespace(body[index]) { count += 1 }
+                guard count <= textBytesMax else { return false }
                 index += 1
             }
-            if textBytes - before >= Self.wordBytesMin { read(body.extracting(start..<index)) }
+            if readsWords { read(body.extracting(start..<index)) }
         }
+        textBytes = count
+        return true
     }
 
     private mutating func read(_ text: Span<UInt8>) {
@@ -44,23 +51,24 @@ struct StubPage: Sendable, Equatable {
     }
 
     /// Returns the position after the tag, or at the end tag if the element's content is not visible.
-    private mutating func element(_ body: Span<UInt8>, at name: Int) -> Int {
+    @inline(__always)
+    private mutating func element(_ body: Span<UInt8>, at name: Int, readsWords: Bool) -> Int {
         let end = body.position(of: ">", from: name)
         guard name < end else { return end + 1 }
         let tag = body.extracting(name..<end)
         switch Unicode.Scalar(ASCII.lowercased(tag[0])) {
         case "!" where tag.hasPrefix(ignoringCase: "!--"): return Self.find("-->", in: body, from: name) + 3
         case "s" where tag.hasPrefix(ignoringCase: "script"):
-            if !tag.contains(ignoringCase: "json") { hasScript = true }
+            if readsWords, !tag.contains(ignoringCase: "json") { hasScript = true }
             return Self.find("</script", in: body, from: end)
         case "s" where tag.hasPrefix(ignoringCase: "style"): return Self.find("</style", in: body, from: end)
         case "t" where tag.hasPrefix(ignoringCase: "title"): return Self.find("</title", in: body, from: end)
         case "n" where tag.hasPrefix(ignoringCase: "noscript"):
             let close = Self.find("</noscript", in: body, from: end)
-            read(body.extracting(end..<close))
+            if readsWords { read(body.extracting(end..<close)) }
             return close
         case "m" where tag.hasPrefix(ignoringCase: "meta"):
-            if tag.contains(ignoringCase: "refresh") { hasRefresh = true }
+            if readsWords, tag.contains(ignoringCase: "refresh") { hasRefresh = true }
         case "i" where tag.hasPrefix(ignoringCase: "img"), "v" where tag.hasPrefix(ignoringCase: "video"),
             "h" where tag.hasPrefix(ignoringCase: "h1"):
             hasContentElement = true

@@ -17,6 +17,8 @@ final class SeedScope: Sendable {
     private static let movedMark: String = "+"
 
     private let modules: [CompiledModule]
+    /// By module, whether its scope is the default one.
+    private let hasSeeds: [Bool]
     /// Redirect targets, by module.
     private let targets: Mutex<[Set<Substring>]>
     /// The hosts in other domains that seeds have moved to, by module. The user has not named them.
@@ -25,6 +27,7 @@ final class SeedScope: Sendable {
 
     init(_ modules: [CompiledModule]) {
         self.modules = modules
+        hasSeeds = modules.map(\.scope.hasSeeds)
         targets = Mutex(Array(repeating: [], count: modules.count))
         moved = Mutex(Array(repeating: [], count: modules.count))
     }
@@ -53,7 +56,7 @@ final class SeedScope: Sendable {
 
     /// As `allows`, within the registrable domains of the seeds.
     func isSeedSite(_ url: WebURL, module: Int) -> Bool {
-        guard modules[module].scope.hasSeeds else { return false }
+        guard hasSeeds[module] else { return false }
         let host = url.host
         let twin: Substring = url.hasWWW ? host.dropFirst(4) : "www.\(host)"[...]
         let (isTarget, isTwin) = targets.withLock { ($0[module].contains(host), $0[module].contains(twin)) }

@@ -19,13 +19,12 @@ struct RequestSource {
     }
 
     init(_ page: RequestEntry<PendingRequest>) {
-        let pending = page.payload
-        module = pending.moduleIndex
-        node = pending.nodeIndex
-        laps = pending.laps
+        module = page.payload.moduleIndex
+        node = page.payload.nodeIndex
+        laps = page.payload.laps
         depth = page.depth + 1
         stayDepth = page.depth
-        parent = pending.request.url
+        parent = page.payload.request.url
     }
 
     init(_ input: StepInput) {

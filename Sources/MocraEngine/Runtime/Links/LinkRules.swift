@@ -17,13 +17,6 @@ final class LinkRules: Sendable {
         var acts: Bool = false
     }
 
-    /// Lets a scope be read in place. A read from an array would copy its sets.
-    private final class Scope: Sendable {
-        let hosts: CrawlScope
-
-        init(_ hosts: CrawlScope) { self.hosts = hosts }
-    }
-
     /// What makes two links one URL. It does not apply to redirects: `/a` may really redirect to `/a/`.
     let canonicalization: URLCanonicalization
     let filter: URLFilter
@@ -41,7 +34,7 @@ final class LinkRules: Sendable {
     /// Whether a URL that has grown from its page's has a lower limit. Not if the user has set one.
     private let limitsGrowth: Bool
     /// By module.
-    private let scopes: [Scope]
+    private let scopes: [CrawlScope]
     /// The query parameters that links lose. Nil for none.
     private let droppedParameters: URLTrackingParameters?
     /// The same, one at a time.
@@ -62,7 +55,7 @@ final class LinkRules: Sendable {
         self.linkedFiles = linkedFiles
         self.lostShortcuts = lostShortcuts
         limitsGrowth = settings.maxURLLength == FrontierConfiguration().maxURLLength
-        self.scopes = scopes.map(Scope.init)
+        self.scopes = scopes
         let dropped: [String] = settings.droppedParameters
         droppedParameters = dropped.isEmpty ? nil : URLTrackingParameters(dropped)
         droppingRules = dropped.map { ($0, URLTrackingParameters([$0])) }
@@ -131,7 +124,7 @@ final class LinkRules: Sendable {
 
     /// Whether a module's hosts include the URL's. That can change from false to true during a run.
     func hasInScope(_ url: WebURL, module: Int) -> Bool {
-        scopes[module].hosts.allows(url.host) || seedScope?.allows(url, module: module) == true
+        scopes[module].allows(url.host) || seedScope?.allows(url, module: module) == true
     }
 
     /// The first half of a verdict, by scope and depth. It holds for all of a page's plain links.
