@@ -61,7 +61,9 @@ package struct Incarnation: Codable, Sendable {
 
     /// Whether a sink's name has a path that `continuation` has made.
     package static func isContinuation(_ name: String) -> Bool {
-        name.split(separator: "-" + tagPrefix).dropFirst().contains {
+        // Each progress report asks, and splitting by a string is slow.
+        guard name.utf8.contains(UInt8(ascii: "-")) else { return false }
+        return name.split(separator: "-" + tagPrefix).dropFirst().contains {
             $0.prefix(while: \.isHexDigit).count == digits
         }
     }
