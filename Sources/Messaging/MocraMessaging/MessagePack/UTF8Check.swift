@@ -1,15 +1,13 @@
 /// Whether the bytes are UTF-8 without surrogates and overlong forms (RFC 3629, section 4).
 ///
-/// Complexity: O(n). ASCII is passed over eight bytes at a time, the rest sixteen at a time.
+/// Complexity: O(n). ASCII is passed over eight bytes at a time.
 @usableFromInline
 package func isUTF8(_ bytes: Span<UInt8>) -> Bool {
     unsafe bytes.withUnsafeBytes { buffer in
         guard let base = buffer.baseAddress else { return true }
         let count = buffer.count
         let start = unsafe firstNonASCII(base, count)
-        guard start < count else { return true }
-        guard count - start >= 64 else { return unsafe isUTF8Slowly(base, start, count) }
-        return unsafe isUTF8InBlocks(base, start, count)
+        return unsafe start == count || isUTF8(base, start, count)
     }
 }
 
@@ -37,14 +35,17 @@ private func firstNonASCII(_ base: UnsafeRawPointer, _ count: Int) -> Int {
     return unsafe base.loadUnaligned(fromByteOffset: count - 8, as: UInt64.self) & high == 0 ? count : offset
 }
 
-/// Byte by byte from `start`, where a character begins.
-private func isUTF8Slowly(_ base: UnsafeRawPointer, _ start: Int, _ end: Int) -> Bool {
+/// A character begins at `start`.
+private func isUTF8(_ base: UnsafeRawPointer, _ start: Int, _ end: Int) -> Bool {
     let bytes = unsafe base.assumingMemoryBound(to: UInt8.self)
     var offset = start
     while offset < end {
         let lead = unsafe bytes[offset]
         offset += 1
-        if lead < 0x80 { continue }
+        if lead < 0x80 {
+            offset += unsafe firstNonASCII(base + offset, end - offset)
+            continue
+        }
         // The second byte's range excludes overlong forms, surrogates and values above U+10FFFF.
         let (more, low, high): (Int, UInt8, UInt8)
         switch lead {
@@ -64,39 +65,4 @@ private func isUTF8Slowly(_ base: UnsafeRawPointer, _ start: Int, _ end: Int) ->
         offset += more
     }
     return true
-}
-
-/// Validates 16 bytes at a time, checking each against the three bytes before it.
-private func isUTF8InBlocks(_ base: UnsafeRawPointer, _ start: Int, _ end: Int) -> Bool {
-    typealias Block = SIMD16<UInt8>
-    // The first block needs three bytes before it, and they must end a character.
-    var first = start
-    if first < 3 {
-        first = 3
-        while first < 7, unsafe base.load(fromByteOffset: first, as: UInt8.self) & 0xc0 == 0x80 { first += 1 }
-        guard unsafe isUTF8Slowly(base, 0, first) else { return false }
-    }
-    var offset = first
-    while offset <= end - 16 {
-        let block = unsafe base.loadUnaligned(fromByteOffset: offset, as: Block.self)
-        let before1 = unsafe base.loadUnaligned(fromByteOffset: offset - 1, as: Block.self)
-        let before2 = unsafe base.loadUnaligned(fromByteOffset: offset - 2, as: Block.self)
-        let before3 = unsafe base.loadUnaligned(fromByteOffset: offset - 3, as: Block.self)
-        let continues = (block & 0xc0) .== 0x80
-        let hasTo = (before1 .>= 0xc0) .| (before2 .>= 0xe0) .| (before3 .>= 0xf0)
-        let overlong =
-            (block .== 0xc0) .| (block .== 0xc1) .| ((before1 .== 0xe0) .& (block .< 0xa0))
-            .| ((before1 .== 0xf0) .& (block .< 0x90))
-        let beyond =
-            ((before1 .== 0xed) .& (block .> 0x9f)) .| ((before1 .== 0xf4) .& (block .> 0x8f))
-            .| (block .>= 0xf5)
-        if any((continues .^ hasTo) .| overlong .| beyond) { return false }
-        offset += 16
-    }
-    // Back up to the start of a character that the last block may have split.
-    while offset > first, unsafe base.load(fromByteOffset: offset - 1, as: UInt8.self) & 0xc0 == 0x80 {
-        offset -= 1
-    }
-    if offset > first, unsafe base.load(fromByteOffset: offset - 1, as: UInt8.self) >= 0xc0 { offset -= 1 }
-    return unsafe isUTF8Slowly(base, offset, end)
 }
