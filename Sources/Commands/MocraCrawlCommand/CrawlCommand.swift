@@ -54,17 +54,16 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained, CustomRefle
     /// The properties above, as the parser finds them. The default mirror would look up each group's type by
     /// its name, and for each, Swift's runtime would read all the program's conformance records.
     package var customMirror: Mirror {
-        Mirror(
-            self,
-            children: [
-                "urls": _urls, "seeds": _seeds, "spiderOptions": _spiderOptions, "scope": _scope,
-                "patterns": _patterns, "items": _items, "contentOptions": _contentOptions,
-                "fileOptions": _fileOptions, "storage": _storage, "politeness": _politeness,
-                "session": _session, "pages": _pages, "connection": _connection, "threads": _threads,
-                "cacheOptions": _cacheOptions, "schedule": _schedule, "changeOptions": _changeOptions,
-                "jobOptions": _jobOptions, "reporting": _reporting, "metricsOptions": _metricsOptions,
-                "filePlan": filePlan as Any,
-            ])
+        let children: [Mirror.Child] = [
+            ("urls", _urls), ("seeds", _seeds), ("spiderOptions", _spiderOptions), ("scope", _scope),
+            ("patterns", _patterns), ("items", _items), ("contentOptions", _contentOptions),
+            ("fileOptions", _fileOptions), ("storage", _storage), ("politeness", _politeness),
+            ("session", _session), ("pages", _pages), ("connection", _connection), ("threads", _threads),
+            ("cacheOptions", _cacheOptions), ("schedule", _schedule), ("changeOptions", _changeOptions),
+            ("jobOptions", _jobOptions), ("reporting", _reporting), ("metricsOptions", _metricsOptions),
+            ("filePlan", filePlan as Any),
+        ]
+        return Mirror(self, children: children)
     }
 
     package static let commonOptions = [
