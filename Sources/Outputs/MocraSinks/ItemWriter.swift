@@ -13,20 +13,35 @@ package protocol ItemOutput: Sendable {
     func close() throws(SinkError)
 }
 
+/// Not nested in the generic `ItemWriter`, where each copy would go through run-time metadata.
+private enum WriterOrder: Sendable {
+    /// Yields one result, or ends without one after a failure.
+    typealias Reply = AsyncStream<UInt64?>.Continuation
+
+    case write([UInt8], count: Int)
+    /// Makes all earlier items durable, and replies with their position.
+    indirect case commit(Reply)
+    case close
+}
+
+/// A class, so that a write that need not wait allocates nothing for a stream and its iterator.
+private final class QueueSpace: Sendable {
+    /// Ends when the queue has space.
+    private let stream: AsyncStream<UInt64?>
+
+    init(_ stream: AsyncStream<UInt64?>) { self.stream = stream }
+
+    @inline(never)
+    func wait() async { for await _ in stream {} }
+}
+
 /// What the sinks that write files have in common.
 ///
 /// Shape: loops put batches into a bounded queue, and one of the `WriterThreads` writes them in order. A slow
 /// disk or reader fills the queue, and then the loops' workers wait.
 package final class ItemWriter<File: ItemOutput>: Sendable {
-    /// Yields one result, or ends without one after a failure.
-    private typealias Reply = AsyncStream<UInt64?>.Continuation
-
-    private enum Order: Sendable {
-        case write([UInt8], count: Int)
-        /// Makes all earlier items durable, and replies with their position.
-        case commit(Reply)
-        case close
-    }
+    private typealias Reply = WriterOrder.Reply
+    private typealias Order = WriterOrder
 
     private struct State {
         var orders: [Order] = []
@@ -61,7 +76,7 @@ package final class ItemWriter<File: ItemOutput>: Sendable {
     package func write(_ items: ItemBatch) async throws(SinkError) {
         guard !items.isEmpty else { return }
         while let space = try add(.write(items.lines, count: items.count), limit: capacity) {
-            for await _ in space {}
+            await space.wait()
             if Task.isCancelled { throw error }
         }
     }
@@ -89,14 +104,14 @@ package final class ItemWriter<File: ItemOutput>: Sendable {
     /// The error for a call that was ended by a failed write, by `close` or by its own cancellation.
     private var error: SinkError { state.withLock { $0.failure } ?? .closed(path: file.files.path) }
 
-    /// Queues an order. If the queue has `limit` already, returns a stream that ends when it has space.
-    private func add(_ order: Order, limit: Int) throws(SinkError) -> AsyncStream<UInt64?>? {
-        var space: AsyncStream<UInt64?>?
+    /// Queues an order. If the queue has `limit` already, returns what to wait for.
+    private func add(_ order: Order, limit: Int) throws(SinkError) -> QueueSpace? {
+        var space: QueueSpace?
         let schedules = try state.withLock { state throws(SinkError) in
             guard !state.isClosing else { throw state.failure ?? .closed(path: file.files.path) }
             guard state.orders.count < limit else {
                 let (stream, writer) = AsyncStream.makeStream(of: UInt64?.self)
-                space = stream
+                space = QueueSpace(stream)
                 state.writers.append(writer)
                 return false
             }

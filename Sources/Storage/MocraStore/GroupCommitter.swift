@@ -69,7 +69,7 @@ package final class GroupCommitter: Sendable {
     /// - Parameter keptBytesMax: The most memory that the thread keeps between batches.
     package init(
         _ store: any Store, batchBytesMax: Int = 4 << 20, keptBytesMax: Int = .max, gatherUs: UInt32 = 10_000,
-        lingerMs: Int = 100,
+        lingerMs: Int = 200,
         onFailure: @escaping @Sendable (StoreError) -> Void = { _ in }
     ) {
         precondition(batchBytesMax > 0)

@@ -16,7 +16,7 @@ package final class StoreWriter: Sendable {
     /// When a submission is written at the latest. It always shares the write of a later one that is due.
     package enum Timing: Sendable {
         case now
-        /// Within a tenth of a second, or once enough submissions wait.
+        /// Within a fifth of a second, or once enough submissions wait.
         case soon
         /// With this writer's waiting `soon` submissions, or `now` if it has none.
         case withOthers

@@ -216,8 +216,11 @@ struct DomainOrderTests {
     @Test func `a domain's stored page count is right even if store partitions commit out of order`() throws {
         let (domains, store) = (DomainBudgets(pagesMax: 3), MemoryStore())
         var batches = [StoreBatch(), StoreBatch(), StoreBatch()]
-        for index in 0..<3 { domains.budget(ofHost: "a.test").commitPage(partition: index, &batches[index]) }
-        for _ in 0..<9 { domains.budget(ofHost: "a.test-b").commitPage(partition: 0, &batches[0]) }
+        let (first, second) = (domains.budget(ofHost: "a.test"), domains.budget(ofHost: "a.test-b"))
+        for index in 0..<3 {
+            first.putRow(pages: first.countCommittedPage(), partition: index, &batches[index])
+        }
+        for _ in 0..<9 { second.putRow(pages: second.countCommittedPage(), partition: 0, &batches[0]) }
         for batch in batches.reversed() { try store.write(batch, durably: false) }
         #expect(try StoredDomain("a.test", in: store)?.pages == 3)
         #expect(try StoredDomain("a.tes", in: store) == nil)

@@ -135,12 +135,11 @@ final class DomainBudget: Sendable {
         }
     }
 
-    /// Counts a committed page, and adds the domain's updated row to its batch. Returns the count.
-    @discardableResult
-    func commitPage(partition: Int, _ batch: inout StoreBatch) -> Int {
-        let pages = committedPages.add(1, ordering: .relaxed).newValue
+    /// Returns the new count, for `putRow` in the page's batch.
+    func countCommittedPage() -> Int { committedPages.add(1, ordering: .relaxed).newValue }
+
+    func putRow(pages: Int, partition: Int, _ batch: inout StoreBatch) {
         StoredDomain(pages: pages, standing: weights?[key]).put(at: rowKey, partition: partition, &batch)
-        return pages
     }
 
     fileprivate func setBudget(_ pages: Int) { pagesMax.store(pages, ordering: .relaxed) }

@@ -365,7 +365,8 @@ final class Outbox: Sendable {
     private func deliver(_ index: Int, committedAt: LoopInstant) async throws(EngineError) -> LoopInstant {
         let sink = sinks[index]
         let mayRepeat =
-            !(sink is NoSink) && state.withLock { $0.position.sinks[names[index]]?.position == nil }
+            type(of: sink) != NoSink.self
+            && state.withLock { $0.position.sinks[names[index]]?.position == nil }
         let takesSources = (sink as? any UpsertingSink)?.upserts == true
         var last: UInt64 = 0
         var uncommitted = 0

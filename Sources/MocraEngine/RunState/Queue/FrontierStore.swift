@@ -59,6 +59,7 @@ final class FrontierStore: @unchecked Sendable {
     var unannounced: StoredURLs = StoredURLs()
     /// The counts that wait for `flush`.
     private var unwrittenRules: RuleCounts = RuleCounts()
+    private var unwrittenDomain: (budget: DomainBudget, pages: Int)?
     private var row = RowWriter(capacity: 512)
 
     /// The pages of the run's earlier starts. Any thread may read it.
@@ -461,6 +462,19 @@ final class FrontierStore: @unchecked Sendable {
     /// Counts a page's final response.
     func count(page record: FetchRecord) { counts.counters.count(record) }
 
+    /// Counts a committed page for its domain, whose row is written once for consecutive pages.
+    func countPage(of domain: DomainBudget, _ batch: inout StoreBatch) throws(StoreError) {
+        if unwrittenDomain?.budget !== domain { flushDomain(&batch) }
+        let pages = domain.countCommittedPage()
+        unwrittenDomain = (domain, pages)
+        try index?.domains.update(domain.name) { $0.pages = pages }
+    }
+
+    private func flushDomain(_ batch: inout StoreBatch) {
+        guard let (budget, pages) = unwrittenDomain.take() else { return }
+        budget.putRow(pages: pages, partition: outbox.router.partition, &batch)
+    }
+
     /// `add` and `flush`. Last in every change.
     func count(_ delta: RunCounters, _ batch: inout StoreBatch) {
         add(delta, &batch)
@@ -481,6 +495,7 @@ final class FrontierStore: @unchecked Sendable {
     /// segments that have lost URLs.
     func flush(_ batch: inout StoreBatch) {
         table.flushRemovals(&batch)
+        flushDomain(&batch)
         seen.flush(&batch)
         counts.seenEntries += seen.takeEntryCount()
         index?.flush(sequence: counts.frontierSequence, &batch)

@@ -53,12 +53,18 @@ struct QueuedURL: Sendable {
 
     /// Its first follower, which carries the remaining ones. Nil if it has none.
     var next: QueuedURL? {
-        guard followers != 0, case .plain(let links, let index) = source else { return nil }
-        let distance = followers.trailingZeroBitCount + 1
         var next = self
-        (next.source, next.followers) = (.plain(links, index: index + distance), followers >> distance)
-        next.place.key.sequence += 1
-        return next
+        return next.advance() ? next : nil
+    }
+
+    /// Becomes `next`. Returns false if there is none.
+    mutating func advance() -> Bool {
+        guard followers != 0, case .plain(let links, let index) = source else { return false }
+        let distance = followers.trailingZeroBitCount + 1
+        source = .plain(links, index: index + distance)
+        followers >>= distance
+        place.key.sequence += 1
+        return true
     }
 
     var candidate: FrontierStore.Candidate {

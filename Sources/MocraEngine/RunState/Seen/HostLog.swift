@@ -36,7 +36,8 @@ struct HostLog {
 
     // MARK: Reading
 
-    /// Complexity: O(1).
+    /// Complexity: O(1). It is inlined, because a call copies the whole log's struct out of its host.
+    @inline(__always)
     func find(_ identity: URLFingerprint) -> Entry? {
         guard used > 0 else { return nil }
         let slot = slots[probe(identity).index]
@@ -241,6 +242,7 @@ struct HostLog {
     // MARK: Index
 
     /// The slot that has the URL, or the free one where it belongs.
+    @inline(__always)
     private func probe(_ identity: URLFingerprint) -> (index: Int, tag: UInt32) {
         let hash = UInt(bitPattern: identity._rawHashValue(seed: 0))
         let tag = max(1, UInt32(hash >> 58))

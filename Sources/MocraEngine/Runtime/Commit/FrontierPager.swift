@@ -73,13 +73,14 @@ struct FrontierPager {
             } else if let refused, refused.host == key.host, refused < key {
                 continue
             } else {
-                for row in sequence(first: rows[index], next: { $0.next }) {
+                var row = rows[index]
+                repeat {
                     guard windows.found(row.key) else {
                         refused = row.key
                         break
                     }
                     load(row, &frontier)
-                }
+                } while row.advance()
             }
         }
     }

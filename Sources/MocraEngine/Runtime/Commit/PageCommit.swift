@@ -134,9 +134,7 @@ final class PageCommit: @unchecked Sendable {
 
     func chargeBudgets(in frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError) {
         if let (name, row) = host { batch.put(.hosts, Array(name.utf8), row.encoded) }
-        guard let domain else { return }
-        let pages = domain.commitPage(partition: frontier.outbox.router.partition, &batch)
-        try frontier.index?.domains.update(domain.name) { $0.pages = pages }
+        if let domain { try frontier.countPage(of: domain, &batch) }
     }
 
     func log(_ end: LogRow.End, in frontier: FrontierStore, _ batch: inout StoreBatch) -> UInt64? {

@@ -5,6 +5,8 @@ import MocraFastPath
 final class PersistentCommitPath: CommitPath {
     /// With fewer queued URLs, a host may soon need the links of its last pages.
     private static let hostBacklogMin: Int = 64
+    /// Each waiting commit occupies a worker.
+    private static let workersMin: Int = 256
 
     private let context: RunContext
     private let index: Int
@@ -184,27 +186,26 @@ final class PersistentCommitPath: CommitPath {
         commit.excluded = candidates.excluded.map { ($0, .filter) }
         commit.outside = candidates.outside?.drafts ?? []
         if page.next == nil { commit.alias = context.urlRules.ownership.plainIdentity(of: entry.payload) }
-        if gathersCommits { durable.allowGathering(lane: index) }
+        if context.lifeCycle.gathersCommits(
+            backlog: min(queue.frontier.ledger.queued, context.limits.workersMax))
+        {
+            durable.allowGathering(lane: index)
+        }
         // The output's memory is freed before the wait, and the next page reuses it while it is still cached.
         page.output = NodeOutput()
         return commit
-    }
-
-    private var gathersCommits: Bool {
-        context.lifeCycle.gathersCommits(
-            backlog: min(queue.frontier.ledger.queued, context.limits.workersMax))
     }
 
     /// A commit may wait for others if the lane stays busy meanwhile, and nothing but its own worker waits
     /// for it. Its links then only join the end of a long queue. A shard's commits wait anyway.
     private func timing(of commit: PageCommit, _ page: Attempt) -> StoreWriter.Timing {
         let isBusy =
-            gathersCommits && context.lifeCycle.handover == nil && !control.isStopping
-            && load.admission.process.load.cause == nil && !backlog.isHalfFull
-            && queue.frontier.hosts[page.entry.host].waitingCount >= Self.hostBacklogMin
-        guard isBusy, context.limits.frontier.ordersByDepth, context.politeness.weights == nil else {
-            return .now
-        }
+            queue.frontier.hosts[page.entry.host].waitingCount >= Self.hostBacklogMin
+            && context.limits.workersMax >= Self.workersMin && load.admission.process.load.cause == nil
+            && !backlog.isHalfFull && !control.isStopping
+        guard isBusy, context.lifeCycle.handover == nil, context.limits.frontier.ordersByDepth,
+            context.politeness.weights == nil
+        else { return .now }
         let isAwaited =
             page.participant != nil || page.entry.holdsSession || page.onDiscovery != nil
             || !commit.routed.isEmpty || commit.effects.found.contains { $0.refusal == nil }
