@@ -90,13 +90,16 @@ def test_price_watch(lab: Lab) -> None:
     def changes(**prices: str) -> list[dict[str, object]]:
         row = "<div class=product><p class=sku>{}<p class=price>${}</div>"
         site.pages["/shop/"] = Reply("".join(row.format(*product) for product in prices.items()))
+        earlier = sorted(lab.directory.glob("prices-*.jsonl"))
         run(lab, *command(title, site))
-        items = read_items(max(lab.directory.glob("prices-*.jsonl")))
+        *others, newest = sorted(lab.directory.glob("prices-*.jsonl"))
+        assert others == earlier, f"the pass's file does not come last: {others}, {newest}"
+        items = read_items(newest)
         return [{name: value for name, value in item.items() if name[0] != "_"} for item in items]
 
     assert [item["change"] for item in changes(T1="4.50", T2="6.20")] == ["new", "new"]
     assert changes(T1="3.90", T2="6.20") == [json.loads(block(title, "json", site))]
-    assert changes(T1="3.90") == []
+    assert (found := changes(T1="3.90")) == [], found
     assert changes(T1="3.90") == [{"sku": "T2", "price": 6.2, "change": "removed"}]
 
 
