@@ -161,6 +161,14 @@ public struct HTMLNode: Sendable, Hashable {
             return (text, text.utf8.count)
         }
         if let own = ownText(number) { return (own, own.utf8.count) }
+        let element = document.node(number)
+        if element.first_child != 0, case let child = document.node(element.first_child), child.is_text,
+            child.next == 0
+        {
+            return unsafe document.withMeaning(child.content, mocra_html_form(UInt32(child.form))) {
+                unsafe (CollapsedText.text(of: $0), $0.count + 8)
+            }
+        }
         var text = CollapsedText()
         let nodes = forEachText { number in
             let node = document.node(number)

@@ -140,14 +140,16 @@ extension Evaluator {
         if !positional.isEmpty, output.count > start { try filter(&output, from: start, by: positional) }
     }
 
-    /// The first node on the axis that passes the test and the plain predicates.
-    func firstMatch(_ step: Int, from origin: Node) throws(XPathError) -> Node? {
-        var first: Node?
+    /// One of the nodes on the axis that pass the test and the plain predicates. Positions start at 1.
+    func match(_ step: Int, at position: Int, from origin: Node) throws(XPathError) -> Node? {
+        var found: Node?
+        var count = 0
         try forEachMatch(step, from: origin) { node in
-            first = node
-            return false
+            count += 1
+            if count == position { found = node }
+            return count < position
         }
-        return first
+        return found
     }
 
     /// Applies predicates to the nodes from `start` on, which are in the order of their axis.

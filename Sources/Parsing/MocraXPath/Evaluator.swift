@@ -90,20 +90,37 @@ final class Evaluator {
     /// The first node of a node-set. Most predicates ask for it, and need no array.
     func first(_ term: Int, _ focus: Focus) throws(XPathError) -> Node? {
         if case .context = program.terms[term].operation { return focus.node }
-        guard let step = simpleStep(term), program.steps[step].axis.isInDocumentOrder else {
+        guard let step = onlyStep(term), let position = positionOfFirst(in: step) else {
             return try nodes(term, focus).first
         }
-        return try firstMatch(step, from: focus.node)
+        return try match(step, at: position, from: focus.node)
     }
 
-    /// The step of a path that has only one, starts at the context node, and uses no position.
+    /// The position on its axis of the first node that a step selects, if that is the same on every page.
+    private func positionOfFirst(in step: Int) -> Int? {
+        let (axis, positional) = (program.steps[step].axis, program.steps[step].positional)
+        if positional.isEmpty { return axis.isInDocumentOrder ? 1 : nil }
+        guard axis != .filter, positional.count == 1,
+            case .number(let number) = program.terms[program.links[positional.lowerBound]].operation,
+            let position = Int(exactly: number), position > 0
+        else { return nil }
+        return position
+    }
+
+    /// The step of a path that has only one, and starts at the context node.
     @inline(__always)
-    func simpleStep(_ term: Int) -> Int? {
+    private func onlyStep(_ term: Int) -> Int? {
         guard case .path(let steps) = program.terms[term].operation, steps.count == 1,
-            case .context = program.terms[operand(0, of: term)].operation,
-            program.steps[steps.lowerBound].positional.isEmpty
+            case .context = program.terms[operand(0, of: term)].operation
         else { return nil }
         return steps.lowerBound
+    }
+
+    /// The same, if it uses no position.
+    @inline(__always)
+    func simpleStep(_ term: Int) -> Int? {
+        guard let step = onlyStep(term), program.steps[step].positional.isEmpty else { return nil }
+        return step
     }
 
     private func merge(_ left: [Node], _ right: [Node]) throws(XPathError) -> [Node] {
