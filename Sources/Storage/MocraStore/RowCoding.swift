@@ -145,7 +145,12 @@ package struct RowReader: ~Escapable {
     package mutating func text() throws(RowError) -> String {
         let start = offset
         let part = try part(try count())
-        let text = unsafe part.withUnsafeBytes { unsafe String(validating: $0, as: UTF8.self) }
+        // `String(validating:as:)` would decode scalar by scalar.
+        let text = unsafe part.withUnsafeBytes { bytes -> String? in
+            let units = unsafe bytes.bindMemory(to: UInt8.self)
+            guard let valid = try? UTF8Span(validating: unsafe units.span) else { return nil }
+            return String(copying: valid)
+        }
         guard let text else { throw RowError(reason: "invalid UTF-8", offset: start) }
         return text
     }

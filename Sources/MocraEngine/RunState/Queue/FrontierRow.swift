@@ -229,7 +229,11 @@ extension FrontierRow {
         _ = try reader.number()
         var again = reader
         let text = try reader.text()
-        guard text.utf8.contains(UInt8(ascii: "@")) else { return (text, depth, priority) }
+        let utf8 = text.utf8
+        let units = utf8.span
+        guard units.indices.contains(where: { units[$0] == UInt8(ascii: "@") }) else {
+            return (text, depth, priority)
+        }
         return (try url(&again).withoutCredentials.href, depth, priority)
     }
 
