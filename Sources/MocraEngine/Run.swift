@@ -256,8 +256,8 @@ final class Run: Sendable {
         return error
     }
 
-    /// Waits for the end, and closes the lanes. Nil if one is stuck. A single lane does both on its own thread,
-    /// which ends a short run with one wake-up.
+    /// Waits for the end, and closes the lanes. Nil if one is stuck. A single lane does both on its own
+    /// thread, which ends a short run with one wake-up.
     ///
     /// - Returns: Also the lanes' progress, unless a store may still change it.
     private func closeLanesAtEnd() async -> (

@@ -113,7 +113,7 @@ import Glibc
     }
 
     fileprivate func push(_ job: Job) {
-        // The job may free this object's owner before the signal, and an executor's caller holds no reference.
+        // The job may free this object's owner before the signal, and an executor's caller does not hold it.
         let reference = unsafe Unmanaged.passRetained(self)
         defer { unsafe reference.release() }
         unsafe pthread_mutex_lock(mutex)

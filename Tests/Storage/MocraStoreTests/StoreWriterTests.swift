@@ -181,6 +181,7 @@ private final class GatedStore: StoreWrapper {
         for round in 0..<3 {
             writer.submit(timing: .soon, put(10 * round)) { _ in }
             writer.submit(timing: .withOthers, put(10 * round + 1)) { _ in }
+            // tidy: allow sleep because it shows that nothing is written meanwhile
             try await Task.sleep(for: .milliseconds(20))
             #expect(store.batches.count == round)
             try await writer.commit(put(10 * round + 2))

@@ -2,7 +2,7 @@ import MocraEngine
 import MocraFastPath
 import Synchronization
 
-/// Checks the requests for runs. It is apart from `RunManager`, so that a scrape need not wait for its thread.
+/// Checks the requests for runs. It is apart from `RunManager`, so that no scrape waits for its thread.
 ///
 /// Isolation: any thread.
 final class RunIntake: Sendable {

@@ -26,7 +26,8 @@ extension WebURL {
             let end: Int = colon ?? path.count
             guard let slash = (0..<end).last(where: { path[$0] == UInt8(ascii: "/") }) else { return nil }
             let name: Span<UInt8> = path.extracting(slash + 1..<end)
-            return colon != nil || name.hasPrefix(ignoringCase: "index.") ? URLFingerprint(name).low : nil
+            let isIndex: Bool = unsafe name.withUnsafeBytes { unsafe $0.starts(with: "index.".utf8) }
+            return colon != nil || isIndex ? URLFingerprint(name).low : nil
         }
     }
 }

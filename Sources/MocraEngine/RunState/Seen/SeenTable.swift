@@ -289,8 +289,8 @@ final class SeenTable {
         rows.flush(&batch)
     }
 
-    /// Frees the memory beyond the budget. Call it before a change. Until that is flushed it does nothing, unless
-    /// many hosts were loaded.
+    /// Frees the memory beyond the budget. Call it before a change. Until that is flushed it does nothing,
+    /// unless many hosts were loaded.
     func trim(_ batch: inout StoreBatch) throws(StoreError) {
         if loadedCount > Self.loadedMax, !hasPrefetched { flush(&batch) }
         guard touched.isEmpty else { return }
