@@ -49,3 +49,15 @@ def test_a_run_whose_record_cannot_be_written_does_not_start(lab: Lab) -> None:
     runs.mkdir()
     run = node.wait_for_run(node.dispatch("site"))
     assert (node.runs(), site.paths) == ([run], ["/"])
+
+
+def test_runs_that_are_cancelled_during_a_fetch_end(lab: Lab) -> None:
+    site, release, arrived = Site(lab, {}), threading.Event(), threading.Semaphore(0)
+    lab.callback(release.set)
+    site.observers += [lambda _: arrived.release(), lambda _: release.wait()]
+    node = lab.node("n1", {"modules": [site_module("site", site.url + "/")]}).start()
+    for _ in range(10):
+        run = node.dispatch("site")
+        assert arrived.acquire(timeout=60)
+        node.post(f"/runs/{run}/cancel")
+        node.wait_for_run(run, "cancelled")

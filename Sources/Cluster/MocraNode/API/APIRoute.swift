@@ -150,7 +150,7 @@ struct APIRoute: Sendable {
     var answers: (Int, APISchema?) = (200, nil)
     /// Exempt from limits, for probes and static assets. A probe's 503 has the same schema as its 200.
     var isProbe = false
-    /// Whether its handler neither blocks nor takes long with a small body, and so may run on `APIThread`.
+    /// Whether its handler keeps the rules of `APIThread`, given a small body, and so may run there.
     var isQuick: Bool = false
     /// The content type of a successful response.
     var type = "application/json"

@@ -181,11 +181,7 @@ final class EngineFactory: Sendable {
     }
 
     /// Counts the dead letters in the store of a run that has no engine.
-    func deadLetterCount(of id: String) async -> Int {
-        await GlobalPool.run { countDeadLetters(of: id) }
-    }
-
-    private func countDeadLetters(of id: String) -> Int {
+    @concurrent func deadLetterCount(of id: String) async -> Int {
         do throws(StoreError) {
             let store = try RunDirectory(files.directory(of: id)).openForReading(in: runtime.store)
             defer { store.close() }

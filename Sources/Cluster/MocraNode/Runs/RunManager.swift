@@ -35,8 +35,6 @@ actor RunManager: RunDispatcher {
     let log: Logger
     private let onStuck: @Sendable (String) -> Void
     private let thread = NamedThread(name: "mocra-runs")
-    /// A task without this preference resumes on the actor by way of another thread.
-    private var ownTasks: NamedThreadTasks { NamedThreadTasks(thread) }
     var table: RunTableMachine
     var archive: RecordArchive
     var retention = RunRetention()
@@ -183,10 +181,9 @@ actor RunManager: RunDispatcher {
         defer { for waiter in unconfirmed.removeValue(forKey: record.id) ?? [] { waiter.resume() } }
         beginNext()
         let isQueued = table.hold(record.id)
-        let failure = await withTaskExecutorPreference(ownTasks) {
-            await records.attemptWrite(table.runs[record.id] ?? record, publishes: isQueued)
-        }
-        if let failure {
+        do throws(NodeError) {
+            try await records.write(table.runs[record.id] ?? record, publishes: isQueued)
+        } catch {
             tasks.removeValue(forKey: record.id)?.cancel()
             // This frees the run's turn at its circuit breaker.
             if !isQueued { table.ended(record.id, .outcome(.stopped), nil, isStopping: true, at: .now()) }
@@ -194,7 +191,7 @@ actor RunManager: RunDispatcher {
             resumeWaiters(of: record.id)
             resumeForRoom()
             beginNext()
-            throw failure
+            throw error
         }
         if isQueued { table.release(record.id, hasMore: false) }
     }
@@ -252,9 +249,7 @@ actor RunManager: RunDispatcher {
         while let record = table.next(at: now, unless: isHeldBack) {
             grants?.recordChanged(record.id)
             resumeForRoom()
-            tasks[record.id] = Task(executorPreference: ownTasks) { [self, run = ActiveRun(record)] in
-                await execute(run)
-            }
+            tasks[record.id] = Task { [run = ActiveRun(record)] in await self.execute(run) }
         }
         let waitingStreams = table.lacksStreamSlot ? table.readyStreams(at: now, isHeldBack).count : 0
         factory.isSlotWanted.store(waitingStreams > 0, ordering: .relaxed)
@@ -306,7 +301,7 @@ actor RunManager: RunDispatcher {
         }
         // Only `persistNew` cancels this task, if the run's first record could not be written.
         guard !Task.isCancelled else { return }
-        let starting = Task(executorPreference: ownTasks) { await self.start(run, isStored: isNew) }
+        let starting = Task { await start(run, isStored: isNew) }
         guard let engine = await starting.value else { return }
         let clock = run.record.job == nil ? nil : Task { await JobClock.run(for: run.record, on: self) }
         await engine.waitForEnd()
@@ -328,7 +323,7 @@ actor RunManager: RunDispatcher {
             begin(engine, of: record)
             tracings[record.id] = factory.tracer?.follow(
                 record, engine.events(buffering: RunTracer.eventsMax))
-            try await GlobalPool.run { [options = options(for: record)] in try await engine.start(options) }
+            try await engine.start(options(for: record))
             return engine
         } catch {
             await conclude(record, .failure(error))
@@ -338,7 +333,7 @@ actor RunManager: RunDispatcher {
 
     @inline(never) private func finish(_ run: ActiveRun, _ engine: Engine) async {
         do {
-            await conclude(run.record, .success(try await GlobalPool.run { try await engine.finish() }))
+            await conclude(run.record, .success(try await engine.finish()))
         } catch {
             await conclude(run.record, .failure(error))
         }

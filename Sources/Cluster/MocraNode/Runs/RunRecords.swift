@@ -41,17 +41,12 @@ package struct RunRecords: Sendable {
     ///
     /// - Parameter publishes: Whether `run.json` is updated too.
     func write(_ record: RunRecord, publishes: Bool = true) async throws(NodeError) {
-        if let error = await attemptWrite(record, publishes: publishes) { throw error }
-    }
-
-    /// As `write`, but returns the error.
-    func attemptWrite(_ record: RunRecord, publishes: Bool) async -> NodeError? {
         let error = await withCheckedContinuation { continuation in
             writer.write(record.id, publishes: publishes, encoding(record)) {
                 continuation.resume(returning: $0)
             }
         }
-        return error.map(NodeError.store)
+        if let error { throw .store(error) }
     }
 
     /// As `write`, without waiting.

@@ -104,10 +104,12 @@ struct NodeStreams: Sendable {
                 case .full(let reason)?: throw Self.full(reason)
                 case nil: break
                 }
-            case .absent: _ = try await gate.dispatch(name.order)
+            case .absent: _ = try await GlobalPool.run { try await gate.dispatch(name.order) }
             case .ended(let id):
                 do {
-                    try await manager.withDirectory(of: id, goesOn: true) { _ in ((), hasMore: true) }
+                    try await GlobalPool.run {
+                        try await manager.withDirectory(of: id, goesOn: true) { _ in ((), hasMore: true) }
+                    }
                 } catch NodeError.state, NodeError.noRun {
                     // Another batch is resuming it, or it has just been cancelled or removed.
                 }

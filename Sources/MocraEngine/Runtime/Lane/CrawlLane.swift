@@ -127,6 +127,7 @@ import MocraFastPath
         hostAlarm.cancel()
         bottlenecks.alarm.cancel()
         calls.deadlines.beginClosing()
+        // The last workers may end during this call, because the caller prefers the loop's task executor.
         if !load.workers.isEmpty { await Awaiter<Void>.wait { load.workers.notifyWhenEmpty($0) } }
         calls.deadlines.cancelAlarm()
         control.disconnectPeers()

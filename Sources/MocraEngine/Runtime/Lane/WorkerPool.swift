@@ -74,6 +74,8 @@ struct WorkerPool {
 
     func cancelAll() { for task in tasks { task?.cancel() } }
 
-    /// Resumes `waiter` when the last worker has ended or was abandoned. The pool must not be empty.
-    mutating func notifyWhenEmpty(_ waiter: Awaiter<Void>) { closer = waiter }
+    /// Resumes `waiter` when the last worker has ended or was abandoned.
+    mutating func notifyWhenEmpty(_ waiter: Awaiter<Void>) {
+        if isEmpty { waiter.resume(()) } else { closer = waiter }
+    }
 }

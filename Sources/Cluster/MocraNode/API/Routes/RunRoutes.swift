@@ -167,7 +167,7 @@ struct RunRoutes: RouteGroup {
                     RegionDirectory.redirection, (404, "Module not found."),
                     (409, "A module is listed twice, is disabled or cannot take the task."),
                 ],
-                answers: (202, .object([.init("run_id", .string)])), isQuick: cluster == nil, handle: dispatch
+                answers: (202, .object([.init("run_id", .string)])), handle: dispatch
             ),
             APIRoute(
                 method: .get, pattern: "/runs", access: .read, scope: .accounts,
