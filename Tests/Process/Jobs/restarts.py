@@ -51,13 +51,16 @@ def test_a_run_whose_record_cannot_be_written_does_not_start(lab: Lab) -> None:
     assert (node.runs(), site.paths) == ([run], ["/"])
 
 
-def test_runs_that_are_cancelled_during_a_fetch_end(lab: Lab) -> None:
-    site, release, arrived = Site(lab, {}), threading.Event(), threading.Semaphore(0)
+def test_runs_that_are_cancelled_as_they_begin_end(lab: Lab) -> None:
+    """A cancellation then often meets the end of the lane's last worker."""
+    site, release = Site(lab, {}), threading.Event()
     lab.callback(release.set)
-    site.observers += [lambda _: arrived.release(), lambda _: release.wait()]
-    node = lab.node("n1", {"modules": [site_module("site", site.url + "/")]}).start()
-    for _ in range(10):
-        run = node.dispatch("site")
-        assert arrived.acquire(timeout=60)
+    site.observers.append(lambda _: release.wait())
+    node = lab.node("n1", {"api": {"scrape": True}, "politeness": {"robots": "obey"}}).start()
+    wait_until("the warm-up", lambda: node.get("/ready"))
+    for turn in range(60):
+        run = node.post("/v2/crawl", {"url": site.url})["id"]
+        for _ in range(turn % 4):
+            node.get("/live")
         node.post(f"/runs/{run}/cancel")
-        node.wait_for_run(run, "cancelled")
+        wait_until("the end of the run", lambda run=run: node.run(run)["state"] == "cancelled", interval=0.01)
