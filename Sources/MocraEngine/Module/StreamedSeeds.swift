@@ -27,6 +27,12 @@ enum SeedBatch: Sendable {
     case seeds([Seed])
     case inputs([ListInput])
 
+    /// The size of the batch that follows `count` seeds. A commit writes several rows for each of its hosts,
+    /// so a long file's batches grow. A list's do not, because its inputs may be large.
+    static func countMax(after count: Int, for module: CompiledModule) -> Int {
+        RequestOutlet.batch * (module.isList ? 1 : min(max(1, count / (4 * RequestOutlet.batch)), 4))
+    }
+
     /// The seeds from a byte offset on, and the offset after them. It may block.
     static func read(_ file: SeedFile, at offset: Int, countMax: Int, for module: CompiledModule)
         throws(StoreError) -> (SeedBatch, end: Int)

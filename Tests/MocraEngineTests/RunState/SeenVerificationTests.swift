@@ -21,6 +21,7 @@ import Testing
                 url: request.url, identity: request.identity(namespace: 0), depth: 1, priority: 0,
                 payload: PendingRequest(request: request, moduleIndex: 0, nodeIndex: 0, parent: nil))
             _ = try frontier.admit([(candidate, number == 0 ? .scope : nil)], parentLog: 0, &batch)
+            frontier.flush(&batch)
             guard number >= 799 else { continue }
             frontier.count(RunCounters(), &batch)
             frontier.seen.bytesMax = 0

@@ -41,12 +41,9 @@ final class SeedFeed {
                 if let position { position } else {
                     try await progress.checkpoint(of: file, module: module, durable: durable)
                 }
-            // A commit writes several rows for each of its hosts, so a long file's batches grow. A list's
-            // inputs may be large.
-            let growth = module.isList ? 1 : min(max(1, start.count / (4 * RequestOutlet.batch)), 4)
+            let countMax: Int = SeedBatch.countMax(after: start.count, for: module)
             let (batch, end) = try await read { [module] in
-                try SeedBatch.read(
-                    file, at: start.offset, countMax: growth * RequestOutlet.batch, for: module)
+                try SeedBatch.read(file, at: start.offset, countMax: countMax, for: module)
             }
             position = SeedCheckpoint(offset: end, count: start.count + batch.count)
             if batch.count > 0 { return try batch.requests(module) }
