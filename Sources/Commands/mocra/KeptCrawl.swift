@@ -15,7 +15,7 @@ struct KeptCrawl: ParsableArguments {
         changing: Bool = false, _ body: (StoredRun) async throws -> Result
     ) async throws -> Result {
         let path = try StatePath.find(state)
-        if changing, FileManager.default.fileExists(atPath: path + "/run.json") {
+        if changing, RunDirectory(path).belongsToNode {
             throw ExitError(
                 ExitError.wrongUse,
                 "\(path) belongs to a node: change it through the node's API (for mocra dlq, use --api URL)")
@@ -34,4 +34,9 @@ struct KeptCrawl: ParsableArguments {
             throw ExitError(error.exitCode, error.description)
         }
     }
+}
+
+extension RunDirectory {
+    /// Whether it is one of a node's runs. A run that has just started has no record file yet.
+    var belongsToNode: Bool { isShared || FileManager.default.fileExists(atPath: recordPath) }
 }

@@ -23,7 +23,7 @@ struct MigrateCommand: AsyncParsableCommand {
 
     func run() async throws {
         let files = FileManager.default
-        if files.fileExists(atPath: directory + "/run.json") {
+        if RunDirectory(directory).belongsToNode {
             throw ExitError(
                 ExitError.wrongUse,
                 "\(directory) is one run of a node: pass the node's data directory instead")

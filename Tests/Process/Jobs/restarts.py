@@ -4,6 +4,7 @@ import json
 import threading
 
 from Content.sites import Reply, Site
+from Content.sites import run as run_mocra
 from harness import Lab, site_module, wait_until
 
 HOME = "<h1>Home</h1><a href=/a>a</a> <a href=/last>last</a>"
@@ -30,6 +31,10 @@ def test_a_run_that_starts_at_once_is_stored_when_it_is_accepted(lab: Lab) -> No
     wait_until("the warm-up", lambda: node.get("/ready"))
     run = node.dispatch("site")
     node.kill()
+    # The file may or may not have been written by now.
+    (node.data / "runs" / run / "run.json").unlink(missing_ok=True)
+    refusal = run_mocra(lab, "dlq", "requeue", "--all", "--state", node.data / "runs" / run, code=2)
+    assert "belongs to a node" in refusal.stderr, refusal.stderr
     release.set()
     node.start()
     assert node.wait_for_run(run)["starts"] == 2

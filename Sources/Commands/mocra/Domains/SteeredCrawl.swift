@@ -118,7 +118,7 @@ struct SteeredCrawl: ParsableArguments {
             FileManager.default.fileExists(atPath: $0 + "/schedules.json") ? $0 : nil
         }
         let state = try schedule ?? StatePath.find(crawl.state)
-        guard !FileManager.default.fileExists(atPath: state + "/run.json") else {
+        guard !RunDirectory(state).belongsToNode else {
             throw ExitError(ExitError.wrongUse, "\(state) belongs to a node: steer it with --api URL")
         }
         if case .budget = change { try Self.checkRegistrable(names, in: state) }
