@@ -18,6 +18,10 @@ def test_a_killed_run_has_its_pages_as_soon_as_the_node_answers(lab: Lab) -> Non
     run = node.dispatch("site")
     wait_until("two pages", lambda: node.run(run)["figures"]["ledger"]["done"] == 2)
     node.kill()
+    # A run has no record file in its first moments.
+    (node.data / "runs" / run / "run.json").unlink(missing_ok=True)
+    refusal = run_mocra(lab, "dlq", "requeue", "--all", "--state", node.data / "runs" / run, code=2)
+    assert "change it through the node's API" in refusal.stderr, refusal.stderr
     node.start()
     figures = node.runs()[0]["figures"]
     assert (figures["pages"], figures["ledger"]["done"], figures["ledger"]["discovered"]) == (2, 2, 3)
@@ -31,10 +35,6 @@ def test_a_run_that_starts_at_once_is_stored_when_it_is_accepted(lab: Lab) -> No
     wait_until("the warm-up", lambda: node.get("/ready"))
     run = node.dispatch("site")
     node.kill()
-    # The file may or may not have been written by now.
-    (node.data / "runs" / run / "run.json").unlink(missing_ok=True)
-    refusal = run_mocra(lab, "dlq", "requeue", "--all", "--state", node.data / "runs" / run, code=2)
-    assert "belongs to a node" in refusal.stderr, refusal.stderr
     release.set()
     node.start()
     assert node.wait_for_run(run)["starts"] == 2
