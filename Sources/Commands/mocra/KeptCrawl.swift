@@ -37,6 +37,6 @@ struct KeptCrawl: ParsableArguments {
 }
 
 extension RunDirectory {
-    /// Whether it is one of a node's runs. A run that has just started has no record file yet.
+    /// Whether it is one of a node's runs. A crash may have left one without its record file.
     var belongsToNode: Bool { isShared || FileManager.default.fileExists(atPath: recordPath) }
 }

@@ -18,7 +18,7 @@ def test_a_killed_run_has_its_pages_as_soon_as_the_node_answers(lab: Lab) -> Non
     run = node.dispatch("site")
     wait_until("two pages", lambda: node.run(run)["figures"]["ledger"]["done"] == 2)
     node.kill()
-    # A run has no record file in its first moments.
+    # A crash may leave a run without its record file.
     (node.data / "runs" / run / "run.json").unlink(missing_ok=True)
     refusal = run_mocra(lab, "dlq", "requeue", "--all", "--state", node.data / "runs" / run, code=2)
     assert "change it through the node's API" in refusal.stderr, refusal.stderr
