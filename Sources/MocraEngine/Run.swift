@@ -112,7 +112,7 @@ final class Run: Sendable {
             }
         }
         context.telemetry.events.tell(.runBegan(context.run))
-        let deliveries = wiring.connect()
+        let deliveries = wiring.connect(options)
         if began() {
             // Later changes to the overrides reach the lanes through `Engine.order`.
             if let orders = options.hostOrders?.all, !orders.isEmpty { handle.apply(orders) }

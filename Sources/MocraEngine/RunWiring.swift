@@ -121,10 +121,10 @@ struct RunWiring: Sendable {
     }
 
     /// Starts the background work. Returns the task that feeds the sinks, if the run has an outbox.
-    func connect() -> Task<EngineError?, Never>? {
+    func connect(_ options: RunOptions) -> Task<EngineError?, Never>? {
         // First, because a feature's background work may call the lanes at once.
         for lane in lanes { lane.post { $0.connect(lanes) } }
-        WorkflowDriver(lanes: lanes, context: context).startRestBeforeCompletion(features)
+        WorkflowDriver(lanes: lanes, context: context).startRestBeforeCompletion(features, options.onIdle)
         lists?.start(lanes, context)
         for feature in features { feature.start(RunServices(lanes, context)) }
         // 4. A commit sends the page's items to the sinks, and its new URLs back to their lanes.
@@ -139,13 +139,7 @@ struct RunWiring: Sendable {
         if let state {
             return RunResumption(state: state, lanes: lanes, context: context, hold: startHold).begin()
         }
-        for (index, module) in context.modules.enumerated() {
-            let input = StepInput(
-                hold: RunHold(context.coordinator), moduleIndex: index, nodeIndex: module.start.node,
-                value: module.start.input, depth: 0)
-            // Posted, because an earlier module may have blocked the lane's thread.
-            lanes[index % lanes.count].post(.input(input))
-        }
+        WorkflowDriver(lanes: lanes, context: context).startModules()
         startHold.release()
     }
 }

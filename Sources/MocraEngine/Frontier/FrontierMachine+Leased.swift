@@ -130,6 +130,12 @@ extension FrontierMachine {
         if seen[identity] == nil { seen[identity] = Seen.settled }
     }
 
+    /// Makes every URL new again, in a frontier that has no requests.
+    mutating func forgetSeen() {
+        precondition(table.count == 0, "the seen set refers to queued requests")
+        seen.removeAll(keepingCapacity: true)
+    }
+
     /// Queues a leased request again as if it had not been leased, at once or for `instant`.
     mutating func putBack(_ id: RequestID, until instant: LoopInstant? = nil) {
         unlease(id)

@@ -22,6 +22,8 @@ struct RecentTable<Value: Sendable>: Sendable {
         defer { young[key] = value }
         return change(&value)
     }
+
+    mutating func removeAll() { (young, old) = ([:], [:]) }
 }
 
 /// A `RecentTable` for all lanes, in parts that each have their own lock. Keys must be hashes.
@@ -46,6 +48,10 @@ final class SharedRecentTable<Value: Sendable>: Sendable {
         let index = Int(key >> 60)
         let part = parts[index].load() ?? parts[index].storeIfNil(Part(generationMax: generationMax / 16))
         return part.table.withLock { $0.update(key, default: initial(), change) }
+    }
+
+    func removeAll() {
+        for index in parts.indices { parts[index].load()?.table.withLock { $0.removeAll() } }
     }
 }
 

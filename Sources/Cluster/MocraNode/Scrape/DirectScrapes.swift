@@ -2,24 +2,9 @@ import MocraEngine
 import MocraFastPath
 import Synchronization
 
-/// Scrapes and maps, for which the caller waits. Each is an in-memory run on the node's shared loops, with
-/// its shared politeness and robots.txt files.
+/// Scrapes and maps, for which the caller waits. They use in-memory runs on the node's shared loops, with its
+/// shared politeness and robots.txt files. A scrape's run then waits for the account's next scrape.
 final class DirectScrapes: Sendable {
-    private final class DocumentSink: Sink {
-        let name: String = "DocumentSink"
-        let lines = Mutex<[UInt8]>([])
-
-        func write(_ items: ItemBatch) async throws(SinkError) { lines.withLock { $0 = items.lines } }
-        func close() async throws(SinkError) {}
-    }
-
-    /// A run that is neither queued nor stored.
-    private struct DirectRun: Sendable {
-        let record: RunRecord
-        let engine: Engine
-        let options: RunOptions
-    }
-
     private static let scrapeMs = 60_000
     private static let mapMs = 30_000
 
@@ -31,14 +16,28 @@ final class DirectScrapes: Sendable {
     func scrape(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIResponse {
         let slot = try acquireSlot(for: admitted)
         defer { manager.scrapes.release(slot) }
-        let (module, sink) = (ScrapeModule(admitted.request, refusals: refusals), DocumentSink())
-        let timeoutMs = admitted.request.timeoutMs ?? Self.scrapeMs
-        let run = try prepare(admitted.order, module, sinks: [sink])
-        let (summary, delay) = try await execute(run, in: slot, call, until: .now().advanced(byMs: timeoutMs))
-        if let fault = module.tally.fault.withLock({ $0 }) { throw fault }
-        let line = sink.lines.withLock { $0 }.dropLast()
-        guard !line.isEmpty else {
-            throw Self.cause(of: summary, timeoutMs: timeoutMs, module.refusal ?? delay)
+        let (request, factory) = (admitted.request, manager.factory)
+        let record = try makeRecord(admitted.order)
+        var run =
+            if let idle = manager.scrapes.idle.take(for: request, record, factory) { idle } else {
+                try await GlobalPool.run {
+                    try DirectRun(ScrapeModule(request, refusals: refusals), record, factory)
+                }
+            }
+        let timeoutMs = request.timeoutMs ?? Self.scrapeMs
+        let (progress, delay) = await crawl(run, in: slot, call, until: .now().advanced(byMs: timeoutMs))
+        let line = run.sink.takeDocument()
+        let fault = run.module.tally.fault.withLock { $0 }
+        // A later scrape's error must not name what has happened to this one.
+        if let progress, progress.isUneventful, !line.isEmpty, fault == nil {
+            count(progress, of: &run)
+            manager.scrapes.idle.add(run)
+        } else {
+            let summary = try await end(&run, call)
+            if let fault { throw fault }
+            if line.isEmpty {
+                throw Self.cause(of: summary, timeoutMs: timeoutMs, run.module.refusal ?? delay)
+            }
         }
         return .scrapeAPI { writer in
             writer.key("data")
@@ -55,26 +54,25 @@ final class DirectScrapes: Sendable {
         let wanted = request.sitemap
         let timeoutMs = request.timeoutMs ?? Self.mapMs
         let deadline = LoopInstant.now().advanced(byMs: timeoutMs)
+        let record = try makeRecord(admitted.order)
         var refusal: String?
-        func pass(_ sitemap: ScrapeRequest.SitemapUse, _ record: RunRecord?) async throws -> (
-            RunRecord, RunSummary
-        ) {
+        func pass(_ sitemap: ScrapeRequest.SitemapUse) async throws -> RunSummary {
             request.sitemap = sitemap
             var module = ScrapeModule(request, refusals: refusals)
             module.map = map
-            let run = try prepare(admitted.order, as: record, module, sinks: [])
-            let (summary, delay) = try await execute(run, in: slot, call, until: deadline)
+            var run = try DirectRun(module, record, manager.factory)
+            let delay = await crawl(run, in: slot, call, until: deadline).delay
             refusal = module.refusal ?? delay
-            return (run.record, summary)
+            return try await end(&run, call)
         }
-        var (record, summary) = try await pass(wanted == .skip ? .skip : .only, nil)
+        var summary = try await pass(wanted == .skip ? .skip : .only)
         var found = summary.warnings
         guard map.hasSeed || map.hasSitemap else {
             summary.progress.notices.removeAll { $0.url.hasSuffix("/robots.txt") }
             throw Self.cause(of: summary, timeoutMs: timeoutMs, refusal)
         }
         if wanted == .include, summary.outcome == .completed, !map.hasSitemap {
-            (record, summary) = try await pass(.skip, record)
+            summary = try await pass(.skip)
             found = summary.warnings + found.filter { $0.code.hasPrefix("sitemap_") }
         }
         var warnings = found.filter { !$0.isRoutine }
@@ -98,63 +96,42 @@ final class DirectScrapes: Sendable {
         )
     }
 
-    /// - Parameter earlier: The record of the same request's previous run, so that it counts only once.
-    private func prepare(
-        _ order: RunOrder, as earlier: RunRecord? = nil, _ module: ScrapeModule, sinks: [any Sink]
-    ) throws -> DirectRun {
-        let (factory, intake) = (manager.factory, manager.intake)
-        let record = try earlier ?? intake.makeRecord(for: order, knownModules: factory.modulesByName.keys)
+    /// Checks the request, and counts it against its account's rate limit.
+    private func makeRecord(_ order: RunOrder) throws -> RunRecord {
+        let intake = manager.intake
+        let record = try intake.makeRecord(for: order, knownModules: manager.factory.modulesByName.keys)
         if let scope = intake.paused.withLock({ PauseScope(of: record.modules, among: $0) }) {
             throw APIError(503, "paused", "\(scope) is paused", hint: "see mocra resume", retryAfterS: 10)
         }
-        // No other node could take it over, so it needs no lease.
-        var options = factory.options(for: record)
-        options.home = module.request.urls.first
-        return DirectRun(
-            record: record, engine: try factory.engine(for: record, sinks: sinks, scrape: module),
-            options: options)
+        return record
     }
 
-    /// `delay` describes the host's delay, if the run was waiting for that at its deadline.
-    private func execute(
-        _ run: DirectRun, in slot: Int, _ call: APICall, until deadline: LoopInstant
-    ) async throws -> (RunSummary, delay: String?) {
-        let engine = run.engine
-        manager.scrapes.attach(engine, to: slot)
-        let timeout = Mutex<Task<String?, Never>?>(nil)
-        let timer = manager.runtime.ticker.add(deadline: deadline) { now, _ in
-            guard now >= deadline else { return deadline }
-            timeout.withLock { if $0 == nil { $0 = Task { await Self.timeOut(engine) } } }
-            return nil
-        }
-        call.disconnect?.notify { engine.cancel() }
-        defer {
-            manager.runtime.ticker.remove(timer)
-            call.disconnect?.notify(nil)
-        }
+    /// As `ScrapeWatch.crawl`.
+    private func crawl(_ run: DirectRun, in slot: Int, _ call: APICall, until deadline: LoopInstant) async
+        -> (progress: RunProgress?, delay: String?)
+    {
+        manager.scrapes.attach(run.standing.engine, to: slot)
+        return await ScrapeWatch.crawl(run.standing, until: deadline, call.disconnect, manager.runtime.ticker)
+    }
+
+    private func end(_ run: inout DirectRun, _ call: APICall) async throws -> RunSummary {
         let summary: RunSummary
         do {
-            summary = try await engine.run(run.options)
+            summary = try await run.standing.end()
         } catch {
             guard case .fetcher(let cause) = error else { throw error }
             throw APIError(503, "unavailable", cause.message, retryAfterS: 10)
         }
-        manager.pulse.count(summary.progress, module: ScrapeModule.name, account: run.record.account)
+        count(summary.progress, of: &run)
         if summary.outcome == .cancelled, manager.scrapes.isAborted { throw NodeError.stopping }
         // Only the metrics and the audit log see this status.
         if call.disconnect?.hasHappened == true { throw APIError(499, "disconnected", "the caller has gone") }
-        return (summary, await timeout.withLock { $0 }?.value)
+        return summary
     }
 
-    /// Cancels a run, and describes the host's delay if it was waiting for that.
-    private static func timeOut(_ engine: Engine) async -> String? {
-        let host = await engine.hosts(HostQuery()).first {
-            $0.queued > 0 && $0.nextMs > 0 && $0.delayMs > 0 && !$0.isBlocked
-        }
-        engine.cancel()
-        return host.map {
-            "\($0.host) has a delay of \($0.delayMs) ms between requests (Crawl-delay or politeness)"
-        }
+    private func count(_ progress: RunProgress, of run: inout DirectRun) {
+        let earlier = exchange(&run.counted, with: progress)
+        manager.pulse.count(progress, since: earlier, module: ScrapeModule.name, account: run.account)
     }
 
     /// The error response for a run that produced no result.
@@ -183,5 +160,11 @@ final class DirectScrapes: Sendable {
         case .tls: APIError(422, "SCRAPE_SSL_ERROR", message, hint: "skipTlsVerification is not supported")
         default: APIError(422, notice.kind, message)
         }
+    }
+}
+
+extension RunProgress {
+    fileprivate var isUneventful: Bool {
+        notices.isEmpty && warnings.isEmpty && !skips.values.contains { $0 > 0 }
     }
 }

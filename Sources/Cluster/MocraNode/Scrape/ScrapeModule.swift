@@ -2,7 +2,7 @@ import MocraEngine
 import MocraFastPath
 import Synchronization
 
-/// The module for one request of the scrape API. Its items are documents.
+/// The module for a request of the scrape API, or for one scrape after another. Its items are documents.
 struct ScrapeModule: Module {
     /// What the pages of a run share.
     final class Tally: Sendable {
@@ -11,13 +11,15 @@ struct ScrapeModule: Module {
         let fault = Mutex<APIError?>(nil)
         /// The last host that has made the run wait.
         let refusingHost = Mutex<Substring?>(nil)
+        /// The scrape that has taken the place of the run's first one.
+        fileprivate let successor: Mutex<ScrapeRequest?> = Mutex(nil)
     }
 
     static let name = "scrape-api"
     /// The most pages that a map fetches, since its frontier is in memory.
     private static let mapPagesMax = 10_000
 
-    let request: ScrapeRequest
+    private(set) var request: ScrapeRequest
     let tally = Tally()
     /// Set for a map.
     var map: SiteMap?
@@ -26,10 +28,17 @@ struct ScrapeModule: Module {
     private var fetchTimeout: Duration?
     /// Set for a scrape or a map, whose timeout error names the status that made it wait.
     private let refusals: HostRefusals?
-    private let createdAt = LoopInstant.now()
+    private var createdAt = LoopInstant.now()
 
     init(_ request: ScrapeRequest, refusals: HostRefusals? = nil) {
         (self.request, self.refusals) = (request, refusals)
+    }
+
+    /// Makes the next round of the run serve another scrape. Neither scrape may have headers.
+    mutating func replace(with request: ScrapeRequest) {
+        (self.request, createdAt) = (request, .now())
+        tally.successor.withLock { $0 = request }
+        tally.refusingHost.withLock { $0 = nil }
     }
 
     /// The status that has made the run wait, as a sentence.
@@ -72,6 +81,8 @@ struct ScrapeModule: Module {
         }
         // The trap guard is meant for links, and would drop similar URLs that the caller has listed.
         if request.kind == .batch { configuration.frontier.trapGuard = false }
+        // Each scrape has one page, and their run would use a budget up.
+        if request.kind == .scrape { configuration = configuration.withoutBudgets }
         if results == nil {
             configuration.channel.backend = .memory
             // A caller is waiting. One retry covers a pooled connection that the server had closed.
@@ -102,9 +113,13 @@ private struct ScrapeStep: Node, SitemapReadingNode {
 
     let module: ScrapeModule
 
-    var request: ScrapeRequest { module.request }
+    var request: ScrapeRequest {
+        module.request.kind == .scrape
+            ? module.tally.successor.withLock { $0 } ?? module.request : module.request
+    }
 
     func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] {
+        let request = request
         let seeds = zip(request.urls, request.sources).map { url, source in
             var seed = prepared(Request(url))
             seed.meta[DocumentMetadata.sourceKey] = source
@@ -195,6 +210,7 @@ private struct ScrapeStep: Node, SitemapReadingNode {
     }
 
     private func emit(_ response: borrowing Response, to output: inout NodeOutput) {
+        let request = request
         let count = module.tally.documents.add(1, ordering: .relaxed).newValue
         if count >= request.limit { output.stop() }
         guard count <= request.limit else { return }

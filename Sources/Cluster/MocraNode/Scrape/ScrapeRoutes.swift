@@ -46,6 +46,7 @@ struct ScrapeRoutes: RouteGroup {
                 method: .post, pattern: "/v2/scrape", access: .write, scope: .accounts,
                 text: "Fetch one page as a document.",
                 body: ScrapeSchemas.scrape, others: Self.fetchFaults, answers: (200, ScrapeSchemas.scraped),
+                isQuick: true,
                 handle: { call in try await direct.scrape(try await admit(.scrape, call), call) }),
             APIRoute(
                 method: .post, pattern: "/v2/map", access: .write, scope: .accounts,

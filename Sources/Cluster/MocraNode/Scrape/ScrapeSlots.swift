@@ -16,6 +16,7 @@ final class ScrapeSlots: Sendable {
         var drainWaiters: [CheckedContinuation<Void, Never>] = []
     }
 
+    let idle: IdleRuns = IdleRuns()
     private let state = Mutex(State())
 
     var isAborted: Bool { state.withLock { $0.isAborted } }
@@ -64,13 +65,14 @@ final class ScrapeSlots: Sendable {
         for waiter in waiters { waiter.resume() }
     }
 
-    /// Returns once nothing is in flight.
+    /// Returns once nothing is in flight, and the idle runs have ended.
     func drain() async {
         await withCheckedContinuation { (waiter: CheckedContinuation<Void, Never>) in
             state.withLock { state in
                 if state.entries.isEmpty { waiter.resume() } else { state.drainWaiters.append(waiter) }
             }
         }
+        await idle.endAll()
     }
 
     /// Cancels the engines in flight, and all later ones.

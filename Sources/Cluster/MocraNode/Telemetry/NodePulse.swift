@@ -220,8 +220,8 @@ final class NodePulse: Sendable {
     }
 
     /// Adds a finished in-memory run, which was not watched.
-    func count(_ progress: RunProgress, module: String, account: String) {
-        let run = Run(modules: module, account: account, sinkNames: [])
+    func count(_ progress: RunProgress, since earlier: RunProgress, module: String, account: String) {
+        let run = Run(modules: module, account: account, sinkNames: [], progress: earlier)
         state.withLock { $0.add(progress, of: run, counted: run.progress) }
     }
 

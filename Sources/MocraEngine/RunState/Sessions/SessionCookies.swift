@@ -128,6 +128,9 @@ final class SessionCookies: Sendable {
         for cookie in cookies { put(cookie, in: session, at: now, &changes) }
     }
 
+    /// Empties the jars of an in-memory run.
+    func forgetAll() { for part in parts { part.jars.withLock { $0 = [:] } } }
+
     /// Drops the jar of a session; nil when it was empty.
     func forget(_ session: Session) -> CookieChanges? {
         let now = WallClockInstant.now()

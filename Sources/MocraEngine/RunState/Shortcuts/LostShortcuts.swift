@@ -32,6 +32,13 @@ final class LostShortcuts: Sendable {
         union.bitwiseOr(shortcuts.rawValue, ordering: .releasing)
     }
 
+    /// For an in-memory run.
+    func removeAll() {
+        union.store(0, ordering: .releasing)
+        sites.withLock { $0 = [:] }
+        cookieSetters.removeAll()
+    }
+
     /// A loop of redirects in which a cookie was set needs no test: the next hop is the repeated request.
     func redirected(_ url: WebURL, after chain: [WebURL], to target: WebURL, setsCookie: Bool) {
         if setsCookie { cookieSetters.update(url.fingerprint.low, default: true) { _ in } }

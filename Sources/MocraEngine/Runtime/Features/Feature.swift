@@ -9,6 +9,8 @@ protocol Feature: AnyObject, Sendable {
     func start(_ services: RunServices)
     /// Called when a persistent run has no work left. Returns true if the feature has added some.
     func continueRun() -> Bool
+    /// Drops the cookies that earlier pages have left. Called between the rounds of a `StandingEngine`.
+    func forgetCookies()
     /// Ends the background work, after the lanes have closed.
     func stop() async
     /// Runs beside the delivery of a persistent run's items, and is awaited and cancelled with it. It must
@@ -22,6 +24,7 @@ protocol Feature: AnyObject, Sendable {
 extension Feature {
     func start(_ services: RunServices) {}
     func continueRun() -> Bool { false }
+    func forgetCookies() {}
     func stop() async {}
     func deliver() async throws(EngineError) {}
     func itemsDelivered(wasInterrupted: Bool) async {}

@@ -118,6 +118,12 @@ import MocraFastPath
         }
     }
 
+    /// Makes every URL new again, for a run that has no work left. Returns the lane's progress.
+    func forgetPages() -> RunProgress {
+        queue.frontier.forgetSeen()
+        return helpers.inspector.report()
+    }
+
     /// Cancels the workers, and returns when none is left. After a run that completed or drained, they have
     /// no work that matters.
     func close() async -> Closing {

@@ -18,12 +18,18 @@ package final class LoopPool: Sendable {
             self.fetch = fetch
             self.loops = loops
             self.parsers = parsers
+            fileVersions = Self.fileVersions(of: fetch)
+        }
+
+        var hasCurrentFiles: Bool { fileVersions == Self.fileVersions(of: fetch) }
+
+        private static func fileVersions(of fetch: FetchConfiguration) -> [Int] {
             let paths = [
                 fetch.caFile, fetch.crlFile, fetch.clientCert, fetch.clientKey,
                 fetch.hostsFile ?? "/etc/hosts",
                 "/etc/resolv.conf",
             ]
-            fileVersions = paths.compactMap(\.self).flatMap { path -> [Int] in
+            return paths.compactMap(\.self).flatMap { path -> [Int] in
                 var status = stat()
                 guard unsafe stat(path, &status) == 0 else { return [0] }
                 return [

@@ -52,6 +52,8 @@ public struct RunOptions: Sendable, Equatable {
     package var history = HistoryOptions()
     /// Set for the run of a task stream.
     package var standing: StandingRun?
+    /// Called when an in-memory run has no work left. Returns true if it has taken a hold on the run.
+    var onIdle: (@Sendable () -> Bool)?
     /// The files with earlier output that the run's sinks would replace. If there are any, the sinks get
     /// nothing until a page has succeeded.
     package var replacedFiles: [String] = []

@@ -10,6 +10,17 @@ struct WorkflowDriver: Sendable {
     /// The joins and steps that start when nothing else is left.
     var rest: IdleSteps { IdleSteps(context.modules) { context.steps.number(module: $0, node: $1) } }
 
+    /// Gives each module of an in-memory run its start input. The caller has work outstanding.
+    func startModules() {
+        for (index, module) in context.modules.enumerated() {
+            let input = StepInput(
+                hold: RunHold(context.coordinator), moduleIndex: index, nodeIndex: module.start.node,
+                value: module.start.input, depth: 0)
+            // Posted, because an earlier module may have blocked the lane's thread.
+            lanes[index % lanes.count].post(.input(input))
+        }
+    }
+
     /// Sends inputs to their lanes. All are outstanding before the first can finish.
     func begin(_ tasks: [(StoredStepInput, StoredStepInput.Position?)]) {
         var inputs: [StepInput] = []
@@ -27,7 +38,9 @@ struct WorkflowDriver: Sendable {
     // MARK: The end of a run
 
     /// Makes the run start `rest` before it completes, and then its features' remaining work.
-    func startRestBeforeCompletion(_ features: [any Feature]) {
+    ///
+    /// - Parameter onIdle: As in `RunOptions`.
+    func startRestBeforeCompletion(_ features: [any Feature], _ onIdle: (@Sendable () -> Bool)?) {
         let rest = rest
         let isEmpty = Atomic(false)
         // A concurrent check must find the inputs of the first one counted.
@@ -37,7 +50,7 @@ struct WorkflowDriver: Sendable {
             let rest = rest.without(context.errorWatch.heldModules)
             switch context.storage {
             case .inMemory(let workflow):
-                return check.withLock { _ in
+                let hasBegun = check.withLock { _ in
                     // Approvals come first, because more parts may follow from them.
                     var tasks = workflow.release(.due(.now())).tasks
                     if tasks.isEmpty, workflow.suspensions.waiting == 0, !rest.isEmpty {
@@ -46,6 +59,7 @@ struct WorkflowDriver: Sendable {
                     begin(tasks.map { ($0, nil) })
                     return !tasks.isEmpty
                 }
+                return hasBegun || onIdle?() == true
             case .persistent(let durable, _):
                 if isEmpty.exchange(false, ordering: .relaxed) { return continuesPass() }
                 if rest.isEmpty, durable.suspensions.waiting == 0 { return continuesPass() }

@@ -15,4 +15,6 @@ final class CookieStage: Feature, ResponseStage {
         attempt.record.cookies = sessions.takeCookies(response, module: attempt.module)
         return .next
     }
+
+    func forgetCookies() { sessions.cookies?.forgetAll() }
 }

@@ -34,6 +34,11 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
         pipeline.verdict.append(self)
     }
 
+    func forgetCookies() {
+        sites.removeAll()
+        lost.removeAll()
+    }
+
     // MARK: Phases
 
     func prepare(_ attempt: Attempt) -> StageResult {

@@ -44,6 +44,9 @@ final class SiteExperiments: Sendable {
         return machines.update(site, default: stored(site) ?? ShortcutMachine(), change)
     }
 
+    /// For an in-memory run.
+    func removeAll() { if hasMachines.exchange(false, ordering: .relaxed) { machines.removeAll() } }
+
     /// Writes the site's current state, so that the last of several commits leaves the newest.
     func write(_ site: UInt64, _ batch: inout StoreBatch) {
         if let machine = machines[site] { batch.put(.meta, Self.key(site), machine.encoded(modules)) }
