@@ -20,6 +20,24 @@ package final class GroupCommitter: Sendable {
         var timing: StoreWriter.Timing = .now
     }
 
+    /// Tells whether runs or tasks arrive so quickly that other changes can share their syncs.
+    private struct AcceptanceRhythm {
+        /// The longest interval between two acceptances of a series.
+        let gapMs: Int
+        var seriesEnd: LoopInstant = LoopInstant(nanoseconds: 0)
+        var isSeries: Bool = false
+
+        mutating func add() {
+            let now = LoopInstant.now()
+            isSeries = now < exchange(&seriesEnd, with: now.advanced(byMs: gapMs))
+        }
+
+        mutating func expectsMore() -> Bool {
+            isSeries = isSeries && LoopInstant.now() < seriesEnd
+            return isSeries
+        }
+    }
+
     private struct State {
         var jobs: [Job] = []
         /// Whether the thread is working or has been woken.
@@ -29,14 +47,28 @@ package final class GroupCommitter: Sendable {
         var isDue: Bool = false
         /// Whether the thread waits for `due`, and nobody has signalled that yet.
         var isLingering: Bool = false
+        /// Whether one of the jobs waits for the next acceptance, and so for no longer than `shareMs`.
+        var isSharing: Bool = false
+        var acceptances: AcceptanceRhythm
 
         /// Returns whether the thread must be woken, or its lingering ended.
         mutating func add(_ job: Job) -> (wakes: Bool, hurries: Bool) {
+            let isFull = jobs.count + 1 >= GroupCommitter.lingerJobsMax
             switch job.timing {
-            case .now: isDue = true
-            case .soon: isDue = isDue || jobs.count + 1 >= GroupCommitter.lingerJobsMax
-            case .withOthers:
-                isDue = isDue || !jobs.contains { $0.timing == .soon && $0.client === job.client }
+            case .acceptance:
+                acceptances.add()
+                isDue = true
+            case .soon: isDue = isDue || isFull
+            case .withOthers where isDue || jobs.contains { $0.timing == .soon && $0.client === job.client }:
+                break
+            case .now, .withOthers:
+                // A wait that has begun for `soon` jobs cannot be shortened.
+                if case .submission = job.work, !isFull, isSharing || !isLingering, acceptances.expectsMore()
+                {
+                    isSharing = true
+                } else {
+                    isDue = true
+                }
             case .withNext: break
             }
             jobs.append(job)
@@ -54,9 +86,11 @@ package final class GroupCommitter: Sendable {
     private let gatherUs: UInt32
     /// The longest wait of a job whose timing is `soon`.
     private let lingerMs: Int
+    /// The longest wait of any other job for the next acceptance.
+    private let shareMs: Int
     private let due: DispatchSemaphore = DispatchSemaphore(value: 0)
     let mayGather = Atomic<Bool>(false)
-    private let state = Mutex(State())
+    private let state: Mutex<State>
     /// How many jobs wait, readable without the lock.
     private let waiting = Atomic<Int>(0)
     private let thread = NamedThread(name: "mocra-store")
@@ -69,12 +103,14 @@ package final class GroupCommitter: Sendable {
     /// - Parameter keptBytesMax: The most memory that the thread keeps between batches.
     package init(
         _ store: any Store, batchBytesMax: Int = 4 << 20, keptBytesMax: Int = .max, gatherUs: UInt32 = 10_000,
-        lingerMs: Int = 200,
+        lingerMs: Int = 200, shareMs: Int = 2,
         onFailure: @escaping @Sendable (StoreError) -> Void = { _ in }
     ) {
         precondition(batchBytesMax > 0)
         self.gatherUs = gatherUs
         self.lingerMs = lingerMs
+        self.shareMs = shareMs
+        state = Mutex(State(acceptances: AcceptanceRhythm(gapMs: 5 * shareMs)))
         rounds = CommitRounds(store, batchBytesMax: batchBytesMax, onFailure: onFailure)
         rounds.keptBytesMax = keptBytesMax
     }
@@ -117,17 +153,17 @@ package final class GroupCommitter: Sendable {
     /// Takes the waiting jobs, spinning briefly if there are none. False if the thread should sleep.
     private func take() -> Bool {
         if waiting.load(ordering: .relaxed) == 0, rounds.lookout.isDue { rounds.lookout.ended(found: look()) }
-        let (isAwake, lingers) = state.withLock { state in
+        let (isAwake, waitMs) = state.withLock { state -> (Bool, Int?) in
             state.isAwake = !state.jobs.isEmpty
             state.isLingering = state.isAwake && !state.isDue
-            return (state.isAwake, state.isLingering)
+            return (state.isAwake, !state.isLingering ? nil : state.isSharing ? shareMs : lingerMs)
         }
-        if lingers { linger() }
+        if let waitMs { linger(ms: waitMs) }
         return isAwake && takeWaiting()
     }
 
-    private func linger() {
-        guard due.wait(timeout: .now() + .milliseconds(lingerMs)) == .timedOut else { return }
+    private func linger(ms: Int) {
+        guard due.wait(timeout: .now() + .milliseconds(ms)) == .timedOut else { return }
         // A signal that is on its way must not end the next wait.
         if !state.withLock({ exchange(&$0.isLingering, with: false) }) { due.wait() }
     }
@@ -136,7 +172,7 @@ package final class GroupCommitter: Sendable {
         guard waiting.load(ordering: .relaxed) > 0 else { return false }
         return state.withLock { state in
             swap(&state.jobs, &rounds.jobs)
-            state.isDue = false
+            (state.isDue, state.isSharing) = (false, false)
             waiting.store(0, ordering: .relaxed)
             return !rounds.jobs.isEmpty
         }

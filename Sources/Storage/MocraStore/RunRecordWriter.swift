@@ -17,6 +17,7 @@ package final class RunRecordWriter: Sendable {
 
     private struct Request: Sendable {
         let change: Change
+        var timing: StoreWriter.Timing = .now
         let then: StoreWriter.Then
     }
 
@@ -105,9 +106,10 @@ package final class RunRecordWriter: Sendable {
     /// - Parameter publishes: False leaves `run.json` as it is, for a state that may last only milliseconds.
     ///   A new directory gets its link to the store in any case.
     package func write(
-        _ id: String, publishes: Bool = true, _ encode: @escaping Encode, then: @escaping StoreWriter.Then
+        _ id: String, publishes: Bool = true, timing: StoreWriter.Timing = .now, _ encode: @escaping Encode,
+        then: @escaping StoreWriter.Then
     ) {
-        add(Request(change: .write(id: id, encode, publishes: publishes), then: then))
+        add(Request(change: .write(id: id, encode, publishes: publishes), timing: timing, then: then))
     }
 
     /// Removes a run's directory, record and rows. The run must not be open for writing.
@@ -143,7 +145,7 @@ package final class RunRecordWriter: Sendable {
             for index in group.indices where group[index].needsSync { group[index].error = error }
         }
         for prepared in group {
-            store.submit { [store] batch throws(StoreError) in
+            store.submit(timing: prepared.request.timing) { [store] batch throws(StoreError) in
                 if let error = prepared.error { throw error }
                 switch prepared.request.change {
                 case .write(let id, _, _): batch.put(.meta, SharedStore.recordKey(id), prepared.record)

@@ -181,11 +181,14 @@ package final class SharedStore: RunStoreHost {
     }
 
     /// Submits changes to the store's own rows, which are always synced.
-    func submit(_ apply: @escaping StoreWriter.Apply, then: @escaping StoreWriter.Then) {
+    func submit(
+        timing: StoreWriter.Timing = .now, _ apply: @escaping StoreWriter.Apply,
+        then: @escaping StoreWriter.Then
+    ) {
         guard let writer else {
             return then(.readOnly(path: database.path, reason: "it was opened read-only"))
         }
-        writer.submit(apply, then: then)
+        writer.submit(timing: timing, apply, then: then)
     }
 
     /// As `submit`, and waits for the outcome.

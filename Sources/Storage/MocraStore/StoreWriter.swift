@@ -15,6 +15,9 @@ package final class StoreWriter: Sendable {
 
     /// When a submission is written at the latest. It always shares the write of a later one that is due.
     package enum Timing: Sendable {
+        /// At once, since a caller waits to hear that its run or task is accepted.
+        case acceptance
+        /// At once, or within two milliseconds while acceptances follow each other closely.
         case now
         /// Within a fifth of a second, or once enough submissions wait.
         case soon

@@ -182,7 +182,7 @@ actor RunManager: RunDispatcher {
         beginNext()
         let isQueued = table.hold(record.id)
         do throws(NodeError) {
-            try await records.write(table.runs[record.id] ?? record, publishes: true)
+            try await records.write(table.runs[record.id] ?? record, timing: .acceptance)
         } catch {
             tasks.removeValue(forKey: record.id)?.cancel()
             // This frees the run's turn at its circuit breaker.

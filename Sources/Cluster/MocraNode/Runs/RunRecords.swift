@@ -40,9 +40,11 @@ package struct RunRecords: Sendable {
     /// Returns once the record is durable.
     ///
     /// - Parameter publishes: Whether `run.json` is updated too.
-    func write(_ record: RunRecord, publishes: Bool = true) async throws(NodeError) {
+    func write(_ record: RunRecord, publishes: Bool = true, timing: StoreWriter.Timing = .now)
+        async throws(NodeError)
+    {
         let error = await withCheckedContinuation { continuation in
-            writer.write(record.id, publishes: publishes, encoding(record)) {
+            writer.write(record.id, publishes: publishes, timing: timing, encoding(record)) {
                 continuation.resume(returning: $0)
             }
         }

@@ -189,12 +189,12 @@ final class DurableRun: Sendable {
     ///   - written: Called on the partition's thread once the change itself is written.
     @discardableResult
     func commit<Value: Sendable>(
-        to partition: Int = 0, on executor: (any TaskExecutor)? = nil, _ change: @escaping Change<Value>,
-        written: @escaping @Sendable (Value) -> Void = { _ in }
+        to partition: Int = 0, on executor: (any TaskExecutor)? = nil, timing: StoreWriter.Timing = .now,
+        _ change: @escaping Change<Value>, written: @escaping @Sendable (Value) -> Void = { _ in }
     ) async throws(StoreError) -> Committed<Value> {
         let end = CommitEnd<Committed<Value>>()
         // Before anything is waited for: changes are made in the order of the calls.
-        start(on: partition, change, written: written, completion: end.tell)
+        start(on: partition, timing: timing, change, written: written, completion: end.tell)
         return try await end.wait(on: executor)
     }
 
@@ -240,10 +240,12 @@ final class DurableRun: Sendable {
     }
 
     private func start<Value: Sendable>(
-        on partition: Int, _ change: @escaping Change<Value>, written: @escaping @Sendable (Value) -> Void,
+        on partition: Int, timing: StoreWriter.Timing = .now, _ change: @escaping Change<Value>,
+        written: @escaping @Sendable (Value) -> Void,
         completion: @escaping @Sendable (Result<Committed<Value>, StoreError>) -> Void
     ) {
-        partitions.submit(to: partition) { frontier, batch throws(StoreError) -> (Value, Transaction) in
+        partitions.submit(to: partition, timing: timing) {
+            frontier, batch throws(StoreError) -> (Value, Transaction) in
             var transaction = Transaction()
             let value = try change(frontier, &batch, &transaction)
             try transaction.finish(in: frontier, &batch)

@@ -22,11 +22,12 @@ struct FeatureStore: Sendable {
 
     /// Commits a change in order with the pages of `host`, and waits for it. Nil: it concerns no host.
     @discardableResult
-    func commit<Value: Sendable>(host: Substring? = nil, _ change: @escaping FeatureChange<Value>)
-        async throws(StoreError) -> Value
-    {
+    func commit<Value: Sendable>(
+        host: Substring? = nil, timing: StoreWriter.Timing = .now, _ change: @escaping FeatureChange<Value>
+    ) async throws(StoreError) -> Value {
         let partition = host.map(durable.partitions.owner(ofHost:)) ?? 0
-        return try await durable.commit(to: partition) { _, batch, transaction throws(StoreError) in
+        return try await durable.commit(to: partition, timing: timing) {
+            _, batch, transaction throws(StoreError) in
             try change(&batch, &transaction.effects)
         }.value
     }

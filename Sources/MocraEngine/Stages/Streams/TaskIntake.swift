@@ -48,7 +48,7 @@ struct TaskIntake: Sendable {
         }
         let hosts = valid.map(\.candidate.url.host.stableHash)
         if let receipt = refusalWhenFull(hosts: hosts) { return receipt }
-        return try await stream.store.commit {
+        return try await stream.store.commit(timing: .acceptance) {
             [verdicts, valid, refused] batch, effects throws(StoreError) -> TaskReceipt in
             if let receipt = refusalWhenFull(hosts: hosts) { return receipt }
             guard stream.withdrawals.reclaim(valid.lazy.map(\.tag.key)) else {
