@@ -11,6 +11,8 @@ final class ActionLinks: Sendable {
     private let freed: URLPatterns
     /// By module, the domains of the cookies that the user has supplied.
     private let cookieDomains: [Set<String>]
+    /// `LinkTarget.isInert` by the hash of a URL, since a site's pages share most of their links.
+    private let inertLinks: SharedRecentTable<Bool> = SharedRecentTable(generationMax: 1 << 16)
 
     init(_ plan: RunPlan, _ rules: LinkRules, _ credentials: RunCredentials) {
         (modules, self.rules, self.credentials) = (plan.modules, rules, credentials)
@@ -26,11 +28,11 @@ final class ActionLinks: Sendable {
             isLink(requests[$0], of: module) && mayGetCredentials(requests[$0].url, from: page, module)
         }
         guard !links.isEmpty else { return }
-        let actions = LinkEvidence(response, links: links.map { requests[$0].url.canonicalView })
+        let urls: [WebURL] = links.map { requests[$0].url.canonicalView }
+        let actions = LinkEvidence(response, links: urls, isInert: isInert)
         var verdicts: [WebURL: LinkEvidence.Kind?] = [:]
         var hasActions: Bool = false
-        for index in links {
-            let url: WebURL = requests[index].url.canonicalView
+        for (index, url) in zip(links, urls) {
             let isNew: Bool = verdicts[url] == nil
             if isNew {
                 let found = actions.evidence(for: url, isAsset: requests[index].node == SiteAsset.key)
@@ -54,6 +56,13 @@ final class ActionLinks: Sendable {
         let logsOut: Bool =
             target.hasLogoutParameter || target.hasLogoutPath && !target.isAboutItsName(isLabelled: false)
         return (logsOut || target.namesAction) && !freed.match(url)
+    }
+
+    private func isInert(_ url: WebURL) -> Bool {
+        let key: UInt64 = url.href[...].stableHash
+        if let known = inertLinks[key] { return known }
+        let isInert: Bool = LinkTarget(url).isInert
+        return inertLinks.update(key, default: isInert) { $0 }
     }
 
     /// Whether a request only follows what a page links to. Built-in modules make no other requests.

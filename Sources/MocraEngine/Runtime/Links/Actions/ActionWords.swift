@@ -1,3 +1,5 @@
+import MocraFastPath
+
 /// The vocabulary of links that act. All words are in lower case, without separators.
 enum ActionWords {
     /// Verbs that rarely name a kind of page.
@@ -77,6 +79,8 @@ enum ActionWords {
     /// What a session has only one of, so that a verb needs no id, as in `/cart/clear`.
     static let ownFolders: Set<String> = ["account", "myaccount", "cart", "basket", "notifications"]
 
+    private static let wordCharactersMax: Int = 80
+
     static func isVerb(_ word: String) -> Bool {
         certainVerbs.contains(word) || ambiguousVerbs.contains(word)
     }
@@ -94,17 +98,37 @@ enum ActionWords {
     }
 
     /// The words of a name or a label, which end at anything but a letter and before an inner capital.
-    static func words(of text: some StringProtocol) -> [String] {
-        var words: [String] = []
-        var previous: Character?
-        for character in text.prefix(80) {
-            defer { previous = character }
-            guard character.isLetter else { continue }
-            if previous?.isLetter != true || character.isUppercase && previous?.isLowercase == true {
-                words.append("")
+    static func words(of text: String) -> [String] { words(of: text[...]) }
+
+    static func words(of text: Substring) -> [String] {
+        guard text.utf8.span.isWithin(0...0x7F) else {
+            return words(in: text.prefix(wordCharactersMax)) { character in
+                character.isLetter
+                    ? (character.lowercased(), character.isUppercase, character.isLowercase) : nil
             }
-            words[words.count - 1] += character.lowercased()
         }
+        return words(in: text.utf8.prefix(wordCharactersMax)) { byte in
+            ASCII.isLetter(byte) ? (String(Unicode.Scalar(byte | 0x20)), byte < 0x61, byte >= 0x61) : nil
+        }
+    }
+
+    /// - Parameter letter: Nil for a character that is none.
+    @inline(__always)
+    private static func words<Text: Sequence>(
+        in text: Text, letter: (Text.Element) -> (lowercased: String, isUpper: Bool, isLower: Bool)?
+    ) -> [String] {
+        var words: [String] = []
+        var word: String = ""
+        var wasLower: Bool = false
+        for character in text {
+            let found = letter(character)
+            if found.map({ $0.isUpper && wasLower }) ?? true, !word.isEmpty {
+                words.append(exchange(&word, with: ""))
+            }
+            if let found { word += found.lowercased }
+            wasLower = found?.isLower == true
+        }
+        if !word.isEmpty { words.append(word) }
         return words
     }
 

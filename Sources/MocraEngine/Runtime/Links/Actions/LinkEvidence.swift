@@ -25,11 +25,20 @@ struct LinkEvidence {
         "data-confirm", "data-turbo-confirm", "data-ajax-confirm", "hx-confirm", "hx-post", "hx-put",
         "hx-patch", "hx-delete",
     ]
+    /// The only anchors that can be other than plain.
+    private static let scripted: HTMLSelector = {
+        let tests: [String] = (methodAttributes + actingAttributes + ["onclick"]).map { "[\($0)]" }
+        return HTMLSelector(literal: ":is(a, area):is(\(tests.joined(separator: ", ")))")
+    }()
     /// Fewer links show no pattern.
     private static let linksMin: Int = 3
 
     private let page: WebURL
-    private var labels: [WebURL: Label] = [:]
+    private let isInert: (WebURL) -> Bool
+    private var elements: [WebURL: [HTMLNode]] = [:]
+    /// The URLs with an element that may act, whatever the URL is.
+    private var suspects: Set<WebURL> = []
+    /// Those of the page's host that are not inert.
     private var targets: [WebURL: LinkTarget] = [:]
     /// How many links have a token: by its name, and by its name and value.
     private var tokens: [String: Int] = [:]
@@ -38,21 +47,33 @@ struct LinkEvidence {
     /// The distinct links to the page's host.
     private var ownLinks: Int = 0
 
-    /// - Parameter links: Those that are to be followed, without fragments that are no routes.
-    init(_ response: borrowing Response, links: [WebURL]) {
+    /// - Parameters:
+    ///   - links: Those that are to be followed, without fragments that are no routes.
+    ///   - isInert: As `LinkTarget.isInert`. Most links are, and need no closer look.
+    init(_ response: borrowing Response, links: [WebURL], isInert: @escaping (WebURL) -> Bool) {
         page = response.url.canonicalView
+        self.isInert = isInert
         if response.isHTML {
             let document: HTMLDocument = response.document
             let base: WebURL? = document.baseURL
+            let scripted: Set<HTMLNode> = Set(document.css(Self.scripted).nodes)
             for anchor in document.css(Self.anchors).nodes {
-                guard let url = document.resolve(anchor["href"] ?? "", against: base) else { continue }
-                Self.add(anchor, to: &labels[url.canonicalView, default: Label()])
+                guard let url = document.resolve(anchor["href"] ?? "", against: base)?.canonicalView else {
+                    continue
+                }
+                elements[url, default: []].append(anchor)
+                if scripted.contains(anchor) || Self.saysLogout(Self.words(ofName: Self.name(of: anchor))) {
+                    suspects.insert(url)
+                }
             }
         }
-        for url in Set(labels.keys).union(links) where url.host == page.host {
+        for url in Set(links.filter { elements[$0] == nil }) + Array(elements.keys)
+        where url.hasHost(of: page) {
+            ownLinks += 1
+            guard !isInert(url) else { continue }
             let target = LinkTarget(url)
-            (targets[url], ownLinks) = (target, ownLinks + 1)
-            for token in target.parameters where token.isCSRFToken || token.name == "token" {
+            targets[url] = target
+            for token in target.parameters where token.isToken {
                 tokens[token.name, default: 0] += 1
                 tokens["\(token.name)=\(token.value)", default: 0] += 1
             }
@@ -62,10 +83,11 @@ struct LinkEvidence {
 
     /// Nil for a link that only reads.
     func evidence(for url: WebURL, isAsset: Bool) -> Kind? {
-        guard url != page else { return nil }
-        let (target, label) = (targets[url] ?? LinkTarget(url), labels[url])
+        guard url != page, suspects.contains(url) || !isInert(url) else { return nil }
+        let target: LinkTarget = targets[url] ?? LinkTarget(url)
+        let label: Label? = elements[url]?.reduce(into: Label()) { Self.add($1, to: &$0) }
         let texts: [[String]] = label?.texts ?? []
-        let saysLogout: Bool = texts.contains { ActionWords.logouts.contains($0.joined()) }
+        let saysLogout: Bool = texts.contains(where: Self.saysLogout)
         if target.hasLogoutParameter { return .logout }
         if target.hasLogoutPath || saysLogout && !target.isFile,
             !target.isAboutItsName(isLabelled: saysLogout || texts.allSatisfy(\.isEmpty))
@@ -121,13 +143,21 @@ struct LinkEvidence {
         if !acts { label.isPlain = true }
         let style: [String] = ["class", "role", "rel"].flatMap { ActionWords.words(of: anchor[$0] ?? "") }
         if style.contains(where: ["btn", "button", "danger", "nofollow"].contains) { label.isButton = true }
-        let text: String = anchor.meteredText
-        let name: String =
-            text.contains(where: \.isLetter) ? text : anchor["aria-label"] ?? anchor["title"] ?? ""
+        let name: String = name(of: anchor)
         // "Block 12" is a name, and no command.
         if name.contains(where: \.isNumber) { label.isNumbered = true }
-        if label.texts.count < 4 {
-            label.texts.append(ActionWords.words(of: name.prefix { !"([".contains($0) }))
-        }
+        if label.texts.count < 4 { label.texts.append(words(ofName: name)) }
     }
+
+    private static func name(of anchor: HTMLNode) -> String {
+        let text: String = anchor.meteredText
+        return text.contains(where: \.isLetter) ? text : anchor["aria-label"] ?? anchor["title"] ?? ""
+    }
+
+    private static func words(ofName name: String) -> [String] {
+        let end: Int = name.utf8.span.position(of: UInt8(ascii: "("), or: UInt8(ascii: "["))
+        return ActionWords.words(of: Substring(name.utf8.prefix(end)))
+    }
+
+    private static func saysLogout(_ words: [String]) -> Bool { ActionWords.logouts.contains(words.joined()) }
 }

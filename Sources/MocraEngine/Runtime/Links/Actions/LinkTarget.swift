@@ -12,6 +12,7 @@ struct LinkTarget {
             ActionWords.csrfNames.contains(name) || ActionWords.csrfParts.contains { name.contains($0) }
         }
 
+        var isToken: Bool { isCSRFToken || name == "token" }
         var namesAction: Bool { name.hasSuffix("action") || ActionWords.actionParameters.contains(name) }
     }
 
@@ -43,6 +44,13 @@ struct LinkTarget {
         isFile =
             ending.count <= 5 && ending.contains(where: \.isLetter)
             && !ActionWords.scriptExtensions.contains(ending) && !ActionWords.logouts.contains(ending)
+    }
+
+    /// Whether only a link's markup or a text such as "Log out" could show that it acts.
+    var isInert: Bool {
+        !hasLogoutParameter && !hasLogoutPath && !namesAction && verbBeforeIdentifier == nil
+            && lastVerb == nil
+            && !parameters.contains { $0.isToken || ActionWords.weakTokens.contains($0.name) }
     }
 
     // MARK: Logging out
@@ -187,7 +195,7 @@ struct LinkTarget {
         let values: [String] = parameters.filter(\.namesAction).flatMap { ActionWords.words(of: $0.value) }
         let words: [String] = segments.flatMap { ActionWords.words(of: $0) } + parameters.map(\.name) + values
         if isFile || words.contains(where: ActionWords.downloadWords.contains) { return true }
-        let others: [Parameter] = parameters.filter { !$0.isCSRFToken && $0.name != "token" }
+        let others: [Parameter] = parameters.filter { !$0.isToken }
         return words.contains("search") || others.contains { ActionWords.searchParameters.contains($0.name) }
             || !others.isEmpty && others.allSatisfy { ActionWords.viewParameters.contains($0.name) }
     }
