@@ -75,7 +75,10 @@ enum SessionIDs {
         let bytes = href.span
         var (start, equals) = (0, 0)
         var isInQuery = false
-        for index in 0...bytes.count {
+        let first: Int = bytes.position(of: UInt8(ascii: ";"), or: UInt8(ascii: "?"))
+        guard first < bytes.count, bytes.extracting(first: first).position(of: UInt8(ascii: "#")) == first
+        else { return }
+        for index in first...bytes.count {
             let byte = index < bytes.count ? bytes[index] : UInt8(ascii: "#")
             if byte == UInt8(ascii: "="), equals < start { equals = index }
             let opens = byte == UInt8(ascii: ";") || byte == UInt8(ascii: isInQuery ? "&" : "?")

@@ -39,12 +39,12 @@ extension Span<UInt8> {
     /// Whether the bytes contain the lowercase ASCII `pattern`, ignoring case. Complexity: O(length ×
     /// pattern).
     @inlinable package func contains(ignoringCase pattern: StaticString) -> Bool {
-        let last: Int = count - pattern.utf8CodeUnitCount
-        guard last >= 0 else { return false }
         // This bit is all that the cases of a letter differ in.
         let first: UInt8 = unsafe pattern.utf8Start.pointee | 0x20
-        for index in 0...last where self[index] | 0x20 == first {
+        var start: Int = 0
+        while case let index = position(of: first, or: first & ~0x20, from: start), index < count {
             if hasPrefix(ignoringCase: pattern, at: index) { return true }
+            start = index + 1
         }
         return false
     }

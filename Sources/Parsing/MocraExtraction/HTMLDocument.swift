@@ -171,7 +171,7 @@ internal import Synchronization
 
     /// Resolves a link of the page. Nil unless the result is an http or https URL.
     public func resolve(_ link: String, against base: WebURL? = nil) -> WebURL? {
-        try? WebURL(utf8: Array(link.utf8).span, base: base ?? baseURL, queryEncoding: queryEncoding)
+        try? WebURL(utf8: link.utf8.span, base: base ?? baseURL, queryEncoding: queryEncoding)
     }
 
     // MARK: Searching
@@ -358,7 +358,7 @@ internal import Synchronization
 
     func attribute(_ name: String, of number: UInt32) -> String? {
         var value = mocra_html_range()
-        var name = name.lowercased()
+        var name = name.utf8.span.isWithin(0x5B...0x7F) ? name : name.lowercased()
         let isThere = name.withUTF8 { bytes in
             unsafe bytes.withMemoryRebound(to: CChar.self) {
                 unsafe mocra_html_tree_attribute(tree, number, $0.baseAddress, $0.count, &value)

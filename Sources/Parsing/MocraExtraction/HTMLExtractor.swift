@@ -43,7 +43,9 @@ package enum HTMLExtractor {
         guard unsafe recorded.is_complete, document.syntax == (isXML ? .xhtml : .html),
             let data = unsafe document.tree.pointee.data
         else { return nil }
-        var builder = PageFactsBuilder(limits: ExtractionLimits(), queryEncoding: document.queryEncoding)
+        var builder = PageFactsBuilder(
+            limits: ExtractionLimits(), queryEncoding: document.queryEncoding,
+            linksExpected: unsafe Int(recorded.count))
         var page = HTMLPage(isXML: isXML, readsLinks: true)
         for index in unsafe 0..<Int(recorded.count) {
             unsafe page.take(recorded.tokens[index], data, &builder)
@@ -68,7 +70,8 @@ package enum HTMLExtractor {
         of bytes: RawSpan, charset: String?, isXML: Bool, limits: ExtractionLimits, readsLinks: Bool = true
     ) -> PageFactsBuilder {
         unsafe HTMLText.with(bytes, charset: charset) { text, queryEncoding in
-            var builder = PageFactsBuilder(limits: limits, queryEncoding: queryEncoding)
+            var builder = PageFactsBuilder(
+                limits: limits, queryEncoding: queryEncoding, linksExpected: text.count / 128)
             var page = HTMLPage(isXML: isXML, readsLinks: readsLinks)
             unsafe page.read(text, into: &builder)
             return builder

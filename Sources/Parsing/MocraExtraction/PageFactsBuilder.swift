@@ -18,6 +18,7 @@ struct PageFactsBuilder {
 
     private let limits: ExtractionLimits
     private let queryEncoding: URLQueryEncoding
+    private let linksExpected: Int
     private var arena: [UInt8] = []
     private var references: [Reference] = []
     private var skippedLinks = 0
@@ -40,7 +41,8 @@ struct PageFactsBuilder {
 
     /// `queryEncoding` is the page's original encoding. Link queries arrive as UTF-8 and are encoded back to
     /// it.
-    init(limits: ExtractionLimits, queryEncoding: URLQueryEncoding = .utf8) {
+    init(limits: ExtractionLimits, queryEncoding: URLQueryEncoding, linksExpected: Int) {
+        self.linksExpected = min(max(16, linksExpected), 2_048)
         self.limits = limits
         self.queryEncoding = queryEncoding
     }
@@ -199,8 +201,8 @@ struct PageFactsBuilder {
         }
         if references.isEmpty {
             // Reserve enough for most pages in one step.
-            references.reserveCapacity(128)
-            arena.reserveCapacity(4_096)
+            references.reserveCapacity(linksExpected)
+            arena.reserveCapacity(32 * linksExpected)
         }
         let range = store(url)
         references.append(
@@ -211,7 +213,7 @@ struct PageFactsBuilder {
 
     private mutating func store(_ bytes: Span<UInt8>) -> Range<Int> {
         let start = arena.count
-        unsafe bytes.withUnsafeBufferPointer { unsafe arena.append(contentsOf: $0) }
+        unsafe arena.append(bytes: bytes.bytes)
         return start..<arena.count
     }
 

@@ -76,9 +76,9 @@ struct OutOfScopeHosts: Sendable, Equatable {
     private static func key(_ host: Substring) -> [UInt8] {
         var key: [UInt8] = []
         key.reserveCapacity(64)
-        key += prefix.utf8
+        key.append(text: prefix)
         key.append(UInt8(ascii: "/"))
-        key += host.utf8
+        unsafe key.append(bytes: host.utf8.span.bytes)
         return key
     }
 }

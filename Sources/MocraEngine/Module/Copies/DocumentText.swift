@@ -8,6 +8,7 @@ struct DocumentText: Sendable {
     private static let noteBytesMax: Int = 160
     private static let notesMax: Int = 3
     private static let notePunctuation: String = " .,:;!?()'\"-–—’‘“”„«»（）「」、。："
+    private static let asciiPunctuation: [UInt8] = notePunctuation.utf8.filter { $0 < 0x80 }
 
     /// A hash of what must be equal: the title, the images and the selected fields.
     private let facts: UInt64
@@ -61,6 +62,7 @@ struct DocumentText: Sendable {
     ///
     /// - Parameter names: The words of the page's URL. Only they may be a small number, a year or an acronym.
     private static func isNote(_ bytes: [UInt8], names: Set<Substring>) -> Bool {
+        if let verdict = isNote(ascii: bytes) { return verdict }
         let text = String(decoding: bytes, as: UTF8.self)
         guard text.allSatisfy({ $0.isLetter || $0.isNumber || notePunctuation.contains($0) }) else {
             return false
@@ -72,6 +74,20 @@ struct DocumentText: Sendable {
             guard let number = Int(word), names.contains(word) else { return false }
             return word.count <= 3 || (1_500...2_100).contains(number)
         }
+    }
+
+    /// The verdict on a text that needs neither Unicode's tables nor the URL's words. Nil for any other.
+    private static func isNote(ascii bytes: [UInt8]) -> Bool? {
+        guard bytes.span.isWithin(0...0x7F) else { return nil }
+        var (capitals, needsNames): (Int, Bool) = (0, false)
+        for byte in bytes {
+            guard ASCII.isLetter(byte) || ASCII.isDigit(byte) || asciiPunctuation.contains(byte) else {
+                return false
+            }
+            capitals = ASCII.lowercased(byte) == byte ? 0 : capitals + 1
+            if capitals == 3 || ASCII.isDigit(byte) { needsNames = true }
+        }
+        return needsNames ? nil : true
     }
 
     private static func words(of text: String) -> [Substring] { text.split { !$0.isLetter && !$0.isNumber } }

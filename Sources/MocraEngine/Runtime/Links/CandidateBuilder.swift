@@ -128,7 +128,8 @@ final class CandidateBuilder: Sendable {
         var allowed = PlainGroup()
         var excluded = PlainGroup()
         var end: UInt32 = 0
-        for index in links.indices {
+        let count: Int = links.endIndex
+        for index in 0..<count {
             if !ends.isEmpty, links.isRepeat(at: index) {
                 result.known += 1
                 continue
@@ -146,9 +147,9 @@ final class CandidateBuilder: Sendable {
             let verdict = rules.verdict(on: url, after: host, patterns)
             result.tally.add(verdict, by: patterns, on: url)
             if staysBytes, verdict.refusal == host.refusal {
-                allowed.append(link, at: index, of: links.count)
+                allowed.append(link, at: index, of: count)
             } else if staysBytes, verdict.refusal == .filter {
-                excluded.append(link, at: index, of: links.count)
+                excluded.append(link, at: index, of: count)
             } else if isBaseFiltered,
                 seen.recordOrDrop(identity, depth: source.depth, isRefused: verdict.refusal != nil)
             {

@@ -82,7 +82,7 @@ final class LinkReader: OutputStage {
             application = profile.application(of: document, at: page)
         }
         if let application { applications?.add(application) }
-        var labels: [WebURL: Label] = labels(in: document, host: page.host, kept: application?.profile.kept)
+        var labels: [WebURL: Label] = labels(in: document, on: page, kept: application?.profile.kept)
         let canonical: WebURL? = response.scan.summary.canonical.flatMap { try? WebURL($0) }
         let subjects: [PageSubject] = [page, canonical].compactMap { $0.map(PageSubject.init) }
         let saving: FileSaving? = context.modules[module].nodes[0].rules?.saving
@@ -95,7 +95,7 @@ final class LinkReader: OutputStage {
         var hasLists: Bool = false
         for index in requests.indices where requests[index].origin == .link {
             let url: WebURL = requests[index].url.canonicalView
-            guard url.host == page.host, noted.insert(url).inserted else { continue }
+            guard url.hasHost(of: page), noted.insert(url).inserted else { continue }
             let label: Label? = labels.removeValue(forKey: requests[index].writtenURL?.canonicalView ?? url)
             var note = LinkNote()
             note.text = label?.text ?? ""
@@ -123,24 +123,31 @@ final class LinkReader: OutputStage {
         url.query == nil && saving?.showsWantedFile(url) == true
     }
 
-    private func labels(in document: HTMLDocument, host: Substring, kept: HTMLSelector?) -> [WebURL: Label] {
-        let base: WebURL = document.baseURL
+    private func labels(in document: HTMLDocument, on page: WebURL, kept: HTMLSelector?) -> [WebURL: Label] {
+        let (base, hostHash): (WebURL, UInt64) = (document.baseURL, page.hostHash)
         let keptNodes: Set<HTMLNode> = Set(kept.map { document.css($0).nodes } ?? [])
         var labels: [WebURL: Label] = [:]
         for anchor in document.css(Self.anchors).nodes {
             guard let url = document.resolve(anchor["href"] ?? "", against: base)?.canonicalView,
-                url.host == host
+                url.hasHost(of: page)
             else { continue }
-            var text: String = anchor.meteredText.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+            var text: String = anchor.meteredText
+            // Its ASCII white space is collapsed already.
+            if !text.utf8.span.isWithin(0x20...0x7E) {
+                text = text.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+            }
             if text.hasPrefix("/") || text.hasPrefix("http://") || text.hasPrefix("https://") { text = "" }
             let isNofollow: Bool =
                 anchor["rel"]?.lowercased().split(whereSeparator: \.isWhitespace).contains("nofollow") == true
+            let isShort: Bool = text.utf8.count <= LinkNote.textMax
             var label: Label =
                 labels[url]
-                ?? Label(text: String(text.unicodeScalars.prefix(LinkNote.textMax)), isNofollow: isNofollow)
+                ?? Label(
+                    text: isShort ? text : String(text.unicodeScalars.prefix(LinkNote.textMax)),
+                    isNofollow: isNofollow)
             let hash: UInt64 = url.fingerprint.low
             if !text.isEmpty,
-                names.update(text[...].stableHash ^ host.stableHash, default: hash, { $0 == hash }),
+                names.update(text[...].stableHash ^ hostHash, default: hash, { $0 == hash }),
                 !isNofollow
             {
                 label.isNamed = true
