@@ -43,6 +43,9 @@ ACTING = {
     "/manage?entry=2&csrf_token=91b2c3d4e5": ("Go", ""),
     "/m?e=2&_wpnonce=0a1b2c3d4e": ("", ""),
     "/flag/on?token=Zm9vYmFyYmF6": ("", ""),
+    "/n?e=2&key=5c4b3a2918": ("Delete", ""),
+    "/bye": ("", 'title="SignOut"'),
+    "/ende": ("Déconnexion", ""),
     "/drafts/8": ("Bin", 'data-method="delete"'),
     "/x?n=1": ("", 'data-confirm="Sure?"'),
     "/x?n=2": ("", "onclick=\"return confirm('Sure?')\""),
@@ -114,6 +117,14 @@ def test_only_links_that_read_are_followed(lab, kind):
     done = run(lab, "crawl", *flags, *FAST)
     assert fetched(site) == set(READING)
     assert "action_links" in done.stderr and "/logout" in done.stderr
+
+
+def test_a_link_is_judged_on_each_page(lab):
+    first = {"/second": ("Next", ""), "/n?e=2&key=5c4b3a2918": ("Delete", ""), "/bye": ("Log out", "")}
+    site = site_of(lab, first)
+    site.pages["/second"] = page({"/bye": ("Leave", 'data-method="post"'), "/read": ("Read", "")})
+    run(lab, "crawl", site.url, *MEMBER, *FAST)
+    assert fetched(site) == {"/second", "/read"}
 
 
 def test_an_anonymous_crawl_follows_all_links(lab):

@@ -213,6 +213,31 @@ private final class GatedStore: StoreWrapper {
         await second.stop()
     }
 
+    @Test func `submissions wait for the next acceptance only within a series`() async throws {
+        let store = GatedStore()
+        let writer = StoreWriter(owning: GroupCommitter(store, shareMs: 3_600_000))
+        try await writer.commit(timing: .acceptance, put(1))
+        try await writer.commit(put(2))
+        try await writer.commit(timing: .acceptance, put(3))
+        writer.submit(put(4)) { _ in }
+        // tidy: allow sleep because it shows that nothing is written meanwhile
+        try await Task.sleep(for: .milliseconds(20))
+        try await writer.commit(timing: .acceptance, put(5))
+        #expect(store.batches == [1, 1, 1, 2])
+        await writer.stop()
+    }
+
+    @Test func `a submission is written although the series of acceptances has ended`() async throws {
+        let store = GatedStore()
+        let writer = StoreWriter(owning: GroupCommitter(store, lingerMs: 3_600_000, shareMs: 50))
+        for number in 1...2 { try await writer.commit(timing: .acceptance, put(number)) }
+        writer.submit(timing: .soon, put(3)) { _ in }
+        try await writer.commit(put(4))
+        try await writer.commit(put(5))
+        #expect(try store.memory.rows(.queue).count == 5)
+        await writer.stop()
+    }
+
     @Test func afterAFailedStoreWriteAllLaterCommitsFail() async throws {
         let store = GatedStore()
         store.state.withLock { $0.failsFrom = 1 }
