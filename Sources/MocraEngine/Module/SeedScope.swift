@@ -57,16 +57,13 @@ final class SeedScope: Sendable {
     /// As `allows`, within the registrable domains of the seeds.
     func isSeedSite(_ url: WebURL, module: Int) -> Bool {
         guard hasSeeds[module] else { return false }
-        let host = url.host
-        let twin: Substring = url.hasWWW ? host.dropFirst(4) : "www.\(host)"[...]
+        let (host, twin): (Substring, Substring) = (url.host, url.hostTogglingWWW)
         let (isTarget, isTwin) = targets.withLock { ($0[module].contains(host), $0[module].contains(twin)) }
         if isTarget || added.contains(module: module, where: { $0.contains(host: host) }) { return true }
         let isSeedTwin =
             modules[module].scope.isSeedHost(twin)
             || added.contains(module: module) { $0.contains(host: twin) }
-        // A public suffix and the name `www` below it have different owners.
-        guard isTwin || isSeedTwin, let domain = url.registrableDomain else { return false }
-        return twin.utf8.count >= domain.utf8.count
+        return (isTwin || isSeedTwin) && url.wwwTwin != nil
     }
 
     /// Called when a seed redirects. Adds the target's host to the scope if it is new and in the registrable

@@ -157,7 +157,21 @@ extension WebURL {
     /// Its host with `www.` added or removed. Nil for a public suffix and its `www`, which have different
     /// owners.
     package var wwwTwin: Substring? {
-        let twin: Substring = hasWWW ? host.dropFirst(4) : "www.\(host)"[...]
+        let twin: Substring = hostTogglingWWW
         return registrableDomain.flatMap { twin.utf8.count >= $0.utf8.count ? twin : nil }
+    }
+
+    /// As `wwwTwin`, without the cost of a look at the public suffixes.
+    package var hostTogglingWWW: Substring {
+        withBytes(in: hostRange) { host -> String in
+            guard !host.hasPrefix(ignoringCase: "www.") else {
+                return String(copying: host.extracting(droppingFirst: 4))
+            }
+            return unsafe String(unsafeUninitializedCapacity: host.count + 4) { twin in
+                let start: Int = unsafe twin.initialize(fromContentsOf: "www.".utf8)
+                for index in host.indices { unsafe twin[start + index] = host[index] }
+                return start + host.count
+            }
+        }[...]
     }
 }

@@ -213,7 +213,7 @@ struct PageFactsBuilder {
 
     private mutating func store(_ bytes: Span<UInt8>) -> Range<Int> {
         let start = arena.count
-        unsafe arena.append(bytes: bytes.bytes)
+        unsafe bytes.withUnsafeBufferPointer { unsafe arena.append(contentsOf: $0) }
         return start..<arena.count
     }
 
