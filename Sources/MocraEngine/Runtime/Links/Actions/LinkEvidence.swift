@@ -30,12 +30,15 @@ struct LinkEvidence {
         let tests: [String] = (methodAttributes + actingAttributes + ["onclick"]).map { "[\($0)]" }
         return HTMLSelector(literal: ":is(a, area):is(\(tests.joined(separator: ", ")))")
     }()
+    /// The rest of a longer text says nothing about what its link does.
+    private static let nameBytesMax: Int = 512
     /// Fewer links show no pattern.
     private static let linksMin: Int = 3
 
     private let page: WebURL
     private let isInert: (WebURL) -> Bool
-    private var elements: [WebURL: [HTMLNode]] = [:]
+    /// A name is read only once, because reading uses up the page's budget of text.
+    private var elements: [WebURL: [(anchor: HTMLNode, name: String)]] = [:]
     /// The URLs with an element that may act, whatever the URL is.
     private var suspects: Set<WebURL> = []
     /// Those of the page's host that are not inert.
@@ -61,8 +64,9 @@ struct LinkEvidence {
                 guard let url = document.resolve(anchor["href"] ?? "", against: base)?.canonicalView else {
                     continue
                 }
-                elements[url, default: []].append(anchor)
-                if scripted.contains(anchor) || Self.saysLogout(Self.words(ofName: Self.name(of: anchor))) {
+                let name: String = Self.name(of: anchor)
+                elements[url, default: []].append((anchor, name))
+                if scripted.contains(anchor) || Self.saysLogout(Self.words(ofName: name)) {
                     suspects.insert(url)
                 }
             }
@@ -85,7 +89,9 @@ struct LinkEvidence {
     func evidence(for url: WebURL, isAsset: Bool) -> Kind? {
         guard url != page, suspects.contains(url) || !isInert(url) else { return nil }
         let target: LinkTarget = targets[url] ?? LinkTarget(url)
-        let label: Label? = elements[url]?.reduce(into: Label()) { Self.add($1, to: &$0) }
+        let label: Label? = elements[url]?.reduce(into: Label()) {
+            Self.add($1.anchor, named: $1.name, to: &$0)
+        }
         let texts: [[String]] = label?.texts ?? []
         let saysLogout: Bool = texts.contains(where: Self.saysLogout)
         if target.hasLogoutParameter { return .logout }
@@ -135,7 +141,7 @@ struct LinkEvidence {
         return target.segments.dropLast(2) + [verb]
     }
 
-    private static func add(_ anchor: HTMLNode, to label: inout Label) {
+    private static func add(_ anchor: HTMLNode, named name: String, to label: inout Label) {
         let method: String = methodAttributes.lazy.compactMap { anchor[$0] }.first ?? "get"
         let acts: Bool =
             method.lowercased() != "get" || actingAttributes.contains { anchor[$0] != nil }
@@ -143,14 +149,16 @@ struct LinkEvidence {
         if !acts { label.isPlain = true }
         let style: [String] = ["class", "role", "rel"].flatMap { ActionWords.words(of: anchor[$0] ?? "") }
         if style.contains(where: ["btn", "button", "danger", "nofollow"].contains) { label.isButton = true }
-        let name: String = name(of: anchor)
         // "Block 12" is a name, and no command.
         if name.contains(where: \.isNumber) { label.isNumbered = true }
         if label.texts.count < 4 { label.texts.append(words(ofName: name)) }
     }
 
     private static func name(of anchor: HTMLNode) -> String {
-        let text: String = anchor.meteredText
+        var text: String = anchor.meteredText
+        if text.utf8.count > nameBytesMax {
+            text = String(decoding: text.utf8.prefix(nameBytesMax), as: UTF8.self)
+        }
         return text.contains(where: \.isLetter) ? text : anchor["aria-label"] ?? anchor["title"] ?? ""
     }
 
