@@ -52,10 +52,11 @@ package final class StandingEngine: Sendable {
     }
 
     /// Reserves the next round, for which the caller must call `crawl`. False if the run is ending, or if a
-    /// new one would get other host overrides, certificates or resolver files.
+    /// new one would get other host overrides, block lists, certificates or resolver files.
     package func reserve() -> Bool {
         guard let context = engine.currentRun?.context, !context.coordinator.hasEnded,
-            context.network.loopSettings?.hasCurrentFiles == true, options.hostOrders?.all == orders
+            context.network.loopSettings?.hasCurrentFiles == true, context.plan.hasCurrentBlockLists,
+            options.hostOrders?.all == orders
         else { return false }
         return state.withLock { state in
             state.isReserved = state.hold != nil
@@ -124,6 +125,7 @@ package final class StandingEngine: Sendable {
         // Posted, because the lane may be in the middle of settling its last page.
         run.lanes[0].post { lane in
             let progress = lane.forgetPages()
+            run.context.seeds.reset(run.context.modules)
             for feature in run.features { feature.forgetCookies() }
             let waiter = self.state.withLock { state -> CheckedContinuation<RunProgress?, Never>? in
                 guard !state.isLastRound else { return nil }

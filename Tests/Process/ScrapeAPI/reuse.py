@@ -2,7 +2,7 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
-from ScrapeAPI.support import Reply, Site, article, redirect, refusal, scrape, start_node, wait_until
+from ScrapeAPI.support import Reply, Site, article, redirect, refusal, scrape, start_node
 from URLs.shortcuts import Scripted, setting
 
 
@@ -59,6 +59,18 @@ def test_an_error_names_only_its_own_scrape(lab):
     assert title(node, other.url) == "bees"
 
 
+def test_a_retry_gives_later_scrapes_no_delay(lab):
+    def serve(request):
+        is_refused = request.path.startswith("/busy") and site.paths.count(request.path) == 1
+        return Reply("Later", status=429) if is_refused else article("ants")
+
+    site, node = Scripted(lab, serve), start_node(lab, {"politeness": {"adaptive": True}})
+    assert [title(node, site.url + path) for path in ["/busy1", "/busy2"]] == ["ants"] * 2
+    for path in ["/a", "/b", "/c"]:
+        response = node.request("POST", "/v2/scrape", {"url": site.url + path, "timeout": 100})
+        assert "has a delay" not in response.body.get("error", "")
+
+
 def test_an_operators_changes_apply_to_the_next_scrape(lab):
     site, node = Site(lab, {"/": article("ants")}), start_node(lab)
     agents = []
@@ -82,7 +94,8 @@ def test_an_operators_changes_apply_to_the_next_scrape(lab):
     other = Site(lab, {"/": article("bees")}, host="127.0.0.2")
     scrape(node, other.url)
     blocked.write_text("127.0.0.2\n")
-    wait_until("the block", lambda: node.request("POST", "/v2/scrape", {"url": other.url}).status != 200)
+    assert node.request("POST", "/v2/scrape", {"url": other.url}).status in (403, 422)
+    assert other.paths == ["/robots.txt", "/"]
 
 
 def test_concurrent_scrapes_get_their_own_documents(lab):

@@ -28,8 +28,8 @@ final class DirectScrapes: Sendable {
         let (progress, delay) = await crawl(run, in: slot, call, until: .now().advanced(byMs: timeoutMs))
         let line = run.sink.takeDocument()
         let fault = run.module.tally.fault.withLock { $0 }
-        // A later scrape's error must not name what has happened to this one.
-        if let progress, progress.isUneventful, !line.isEmpty, fault == nil {
+        // What has happened to this scrape must neither slow a later one, nor appear in its error.
+        if let progress, progress.isUneventful, !line.isEmpty, fault == nil, !run.module.hasWaited {
             count(progress, of: &run)
             manager.scrapes.idle.add(run)
         } else {
@@ -165,6 +165,6 @@ final class DirectScrapes: Sendable {
 
 extension RunProgress {
     fileprivate var isUneventful: Bool {
-        notices.isEmpty && warnings.isEmpty && !skips.values.contains { $0 > 0 }
+        counters.retries == 0 && notices.isEmpty && warnings.isEmpty && !skips.values.contains { $0 > 0 }
     }
 }

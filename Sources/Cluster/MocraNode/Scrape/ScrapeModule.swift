@@ -38,8 +38,10 @@ struct ScrapeModule: Module {
     mutating func replace(with request: ScrapeRequest) {
         (self.request, createdAt) = (request, .now())
         tally.successor.withLock { $0 = request }
-        tally.refusingHost.withLock { $0 = nil }
     }
+
+    /// Whether a host's status has made the run wait.
+    var hasWaited: Bool { tally.refusingHost.withLock { $0 != nil } }
 
     /// The status that has made the run wait, as a sentence.
     var refusal: String? {

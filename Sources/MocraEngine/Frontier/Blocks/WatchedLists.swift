@@ -28,9 +28,9 @@ final class WatchedLists<List: WatchedList>: Sendable {
         var heldUntil: LoopInstant = LoopInstant(nanoseconds: 0)
 
         /// Returns whether its entries may have changed.
-        mutating func refresh(at now: LoopInstant) -> Bool {
+        mutating func refresh(at now: LoopInstant, atOnce: Bool) -> Bool {
             let stamp = FileStamp.of(path)
-            guard exchange(&lastStamp, with: stamp) == stamp else { return false }
+            guard exchange(&lastStamp, with: stamp) == stamp || atOnce else { return false }
             guard stamp != readStamp else {
                 return failure == nil && heldUntil <= now && !exchange(&held, with: []).isEmpty
             }
@@ -98,18 +98,23 @@ final class WatchedLists<List: WatchedList>: Sendable {
     /// Why changed files could not be read. Their earlier entries still apply.
     var failures: [String] { files.withLock { $0.compactMap(\.failure) } }
 
-    /// Reads the files that have changed, once they have stopped changing. It blocks.
-    func refresh() {
+    /// Whether a file has changed since it was read.
+    var hasChangedFile: Bool {
+        files.withLock { $0.map { ($0.path, $0.readStamp) } }.contains { FileStamp.of($0) != $1 }
+    }
+
+    /// Reads the files that have changed, once they have stopped changing or else `atOnce`. It blocks.
+    func refresh(atOnce: Bool = false) {
         let now = LoopInstant.now()
         let isDue = checkAt.withLock { checkAt in
-            guard let instant = checkAt, instant <= now else { return false }
+            guard let instant = checkAt, instant <= now || atOnce else { return false }
             checkAt = nil
             return true
         }
         guard isDue else { return }
         for (index, earlier) in files.withLock({ $0 }).enumerated() {
             var file = earlier
-            let reads = file.refresh(at: now)
+            let reads = file.refresh(at: now, atOnce: atOnce)
             files.withLock { [file] in $0[index] = file }
             if reads { changes.add(1, ordering: .releasing) }
         }
@@ -131,7 +136,11 @@ extension WatchedLists where List == BlockList {
     static func open(_ paths: [String]) throws(BlockList.Failure) -> BlockLists? {
         guard !paths.isEmpty else { return nil }
         return try SharedBlockLists.byPaths.withLock { shared throws(BlockList.Failure) in
-            if let lists = shared[paths]?.lists { return lists }
+            if let lists = shared[paths]?.lists {
+                // A run that starts after an edit must obey it, whether or not others are active.
+                lists.refresh(atOnce: true)
+                return lists
+            }
             let lists = try BlockLists(paths)
             shared = shared.filter { $0.value.lists != nil }
             shared[paths] = SharedBlockLists(lists: lists)

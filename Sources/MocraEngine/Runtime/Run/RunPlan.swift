@@ -29,6 +29,7 @@ final class RunPlan: Sendable {
     /// The modules' `context.cache`. A local one persists if the run does.
     let cache: ModuleCache
     let blockLists: BlockLists?
+    private let blockListsVersion: Int?
     let filter: URLFilter
     /// The stopped crawl that the run continues.
     let movedCrawl: MovedCrawl?
@@ -63,6 +64,7 @@ final class RunPlan: Sendable {
         } catch {
             throw .listRefused("frontier.block_lists: \(error)")
         }
+        blockListsVersion = blockLists?.version
         do throws(BlockList.Failure) {
             filter = try URLFilter(configuration.frontier)
         } catch {
@@ -73,6 +75,11 @@ final class RunPlan: Sendable {
         fetchRouter = FetchRouter(
             modules, downloaders: parts.downloaders, proxies: parts.proxies,
             timeoutMs: configuration.download.fetch.timeoutMs)
+    }
+
+    /// Whether the block lists are as the run found them.
+    var hasCurrentBlockLists: Bool {
+        blockLists?.hasChangedFile != true && blockLists?.version == blockListsVersion
     }
 
     /// The only host that the modules' scopes name. Further lanes would have nothing to do for such a run.

@@ -20,7 +20,13 @@ final class RunSeeds: Sendable {
 
     init(_ modules: [CompiledModule]) {
         indexes = modules.map(\.taskRules.streamedSeeds?.index)
-        state = Mutex(State(origins: Array(repeating: [], count: modules.count)))
+        state = Mutex(State(origins: []))
+        reset(modules)
+    }
+
+    /// Forgets the origins that start inputs have added.
+    func reset(_ modules: [CompiledModule]) {
+        state.withLock { $0 = State(origins: Array(repeating: [], count: modules.count)) }
         for (index, module) in modules.enumerated() {
             // A seed that was added to a running job has been queued without a start input.
             let seeds: [WebURL] = module.isSiteCrawl ? module.taskRules.seeds?() ?? [] : []
