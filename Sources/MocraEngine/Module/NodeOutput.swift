@@ -22,6 +22,8 @@ public struct NodeOutput: Sendable {
     private(set) var listedRequests: [Request] = []
     /// Links of the page that are followed. Only those that prove new ever become requests.
     private(set) var links: PageLinks?
+    /// Set if `links` get notes when they become requests.
+    private(set) var linkNotes: LinkNotes?
     /// The later entries of a large sitemap, which follow `listedRequests`.
     var moreEntries: MoreEntries?
     private(set) var dispatches: [Dispatch] = []
@@ -66,7 +68,13 @@ public struct NodeOutput: Sendable {
     /// All requests. Complexity: resolves each of `links`.
     var requests: [Request] {
         let later = moreEntries.map { $0.sliceIndices.flatMap($0.requests) } ?? []
-        return listedRequests + later + (links?.map { Request(link: $0.url) } ?? [])
+        return listedRequests + later + linkRequests
+    }
+
+    private var linkRequests: [Request] {
+        var requests: [Request] = links?.map { Request(link: $0.url) } ?? []
+        linkNotes?.attach(to: &requests)
+        return requests
     }
 
     var hasRequests: Bool { !listedRequests.isEmpty || links?.isEmpty == false }
@@ -180,8 +188,16 @@ public struct NodeOutput: Sendable {
     }
 
     /// Turns `links` into `listedRequests`, so that requests which are added later stay behind them.
-    private mutating func listLinks() {
-        if let found = links.take() { listedRequests += found.map { Request(link: $0.url) } }
+    mutating func listLinks() {
+        guard links != nil else { return }
+        listedRequests += linkRequests
+        (links, linkNotes) = (nil, nil)
+    }
+
+    /// Gives the page's links these notes.
+    mutating func note(with notes: LinkNotes) {
+        notes.attach(to: &listedRequests)
+        linkNotes = notes
     }
 
     /// Counts links or items that the module skips on purpose, for the summary. It does not refuse any URL.

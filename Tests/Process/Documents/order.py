@@ -21,6 +21,19 @@ def test_named_links_go_before_tools_that_give_items(lab: Lab, flag: str) -> Non
     assert last_article(site) < 100, site.paths
 
 
+@pytest.mark.parametrize("flag", ["--no-state", "--fresh", "--changes"])
+@pytest.mark.parametrize("fragment", ["", "#top", "#/view"])
+def test_links_without_a_query_are_ordered_by_their_texts_too(lab: Lab, flag: str, fragment: str) -> None:
+    unnamed = {f"/print/{name}": "Print" for name in NAMES[:20]}
+    named = {f"/wiki/{name}": name for name in NAMES[:20]}
+    anchors = {path + fragment: text for path, text in (unnamed | named).items()}
+    site = Site(lab, {path: page(path) for path in unnamed | named} | {"/": page("Start", anchors)})
+    crawl(lab, site, flag, "--documents", *SERIAL)
+    # The first link with each text is named.
+    first, *others = unnamed
+    assert site.paths[site.paths.index("/") + 1 :] == [first, *named, *others]
+
+
 def test_a_strategy_that_is_set_holds(lab: Lab) -> None:
     site = wiki(lab)
     crawl(lab, site, "--no-state", "--set", "frontier.strategy=breadth", *SERIAL)

@@ -1,7 +1,7 @@
 import MocraFastPath
 
-/// A page's ordinary links to its own host, as bytes. They differ only in their URLs, and none becomes a
-/// request until it is about to be fetched.
+/// A page's ordinary links to its own host, as bytes. Without `completion` they differ only in their
+/// URLs, and none becomes a request until it is about to be fetched.
 final class PlainLinks: Sendable {
     struct Link: Sendable {
         let identity: URLFingerprint
@@ -9,15 +9,24 @@ final class PlainLinks: Sendable {
         let start: UInt32
         let end: UInt32
         /// How many of the page's other requests come before it.
-        let position: Int
+        let position: UInt32
+        /// Its index among all links of the page.
+        let index: UInt32
     }
 
-    /// The candidate for the first link.
+    /// Adds what is particular to a link. It gets the link's index among those of its page.
+    typealias Completion = @Sendable (inout FrontierCandidate<PendingRequest>, Int) -> Void
+
+    /// The candidate for the first link, before its completion.
     let template: FrontierCandidate<PendingRequest>
     let urls: [UInt8]
     let links: [Link]
+    let completion: Completion?
 
-    init(template: FrontierCandidate<PendingRequest>, urls: [UInt8], links: [Link]) {
+    init(
+        template: FrontierCandidate<PendingRequest>, urls: [UInt8], links: [Link], completion: Completion?
+    ) {
+        self.completion = completion
         self.template = template
         self.urls = urls
         self.links = links
@@ -36,6 +45,7 @@ final class PlainLinks: Sendable {
         var candidate = template
         candidate.subject = RequestSubject(pending.request.url, parent: pending.parent, pending)
         candidate.identity = link.identity
+        completion?(&candidate, Int(link.index))
         return candidate
     }
 }

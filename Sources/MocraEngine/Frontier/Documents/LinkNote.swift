@@ -56,7 +56,8 @@ struct LinkNote: Sendable {
 
     init?(_ request: Request) {
         guard !request.isPlain, let stored = request.meta[Self.key] else { return nil }
-        let parts: [Substring] = stored.split(separator: "\t", omittingEmptySubsequences: false)
+        let parts: [Substring] = stored[...].utf8
+            .split(separator: UInt8(ascii: "\t"), omittingEmptySubsequences: false).map(Substring.init)
         guard parts.count == 7, let kind = Int(parts[0]).flatMap(Kind.init),
             let tier = Int(parts[1]).flatMap(Tier.init), let flags = Int(parts[2])
         else { return nil }
@@ -73,16 +74,14 @@ struct LinkNote: Sendable {
 
     func attach(to request: inout Request) {
         let flags: Int = (isNamed ? 1 : 0) | (isNofollow ? 2 : 0) | (isAboutPage ? 4 : 0)
-        let parts: [String] = [
-            String(kind.rawValue), String(tier.rawValue), String(flags), source.map { String($0) } ?? "",
-            profile, base, text,
-        ]
-        request.meta[Self.key] = parts.joined(separator: "\t")
+        let source: String = source.map { String($0) } ?? ""
+        request.meta[Self.key] =
+            "\(kind.rawValue)\t\(tier.rawValue)\t\(flags)\t\(source)\t\(profile)\t\(base)\t\(text)"
     }
 
     /// Named URLs go first, and then those with fewer parameters.
     func priority(of url: WebURL) -> Int {
-        kind == .sitemap ? 0 : -min(3, url.queryParameters.count) - (isNamed ? 0 : 4)
+        kind == .sitemap ? 0 : -min(3, url.queryPairs.count) - (isNamed ? 0 : 4)
     }
 
     /// The pattern as a user reads it: the link's text, and the shape of its URL.

@@ -33,7 +33,7 @@ extension WebURL {
 }
 
 /// Tells the URLs that are about one page, as its tools are, from those that may be about something else.
-struct PageSubject {
+struct PageSubject: Sendable {
     private let path: Substring
     private let parameters: Set<Substring>
     /// The words of the page's first value or last segment. Empty unless they have a letter.
@@ -41,24 +41,25 @@ struct PageSubject {
 
     init(_ page: WebURL) {
         path = page.path
-        parameters = Set((page.query ?? "").split(separator: "&"))
-        let words = Self.words(page.queryParameters.first?.value ?? path.split(separator: "/").last ?? "")
+        parameters = Set(page.queryPairs)
+        let segment: Substring? = path.utf8.split(separator: UInt8(ascii: "/")).last.map(Substring.init)
+        let words: [Substring] = (page.queryParameters.first?.value ?? segment ?? "").formDecoded.words
         name = words.joined().contains(where: \.isLetter) ? words : []
     }
 
     /// Whether the URL is the page's with more parameters, or ends a value or its path with the page's name.
     func isSubject(of url: WebURL) -> Bool {
-        let pairs: [Substring] = (url.query ?? "").split(separator: "&")
-        if url.path == path, parameters.isStrictSubset(of: pairs) { return true }
-        guard !name.isEmpty else { return false }
-        let parts: [Substring] =
-            pairs.isEmpty
-            ? Array(url.path.split(separator: "/", omittingEmptySubsequences: false).suffix(1))
-            : url.queryParameters.map(\.value)
-        return parts.contains { Self.words($0).suffix(name.count).elementsEqual(name) }
+        let values: [Substring] = url.queryParameters.map(\.value)
+        guard !values.isEmpty else {
+            let bytes: Substring.UTF8View = url.path.utf8
+            let slash: String.Index = bytes.lastIndex(of: UInt8(ascii: "/")) ?? bytes.startIndex
+            return endsWithName(Substring(bytes[slash...]))
+        }
+        return url.path == path && parameters.isStrictSubset(of: url.queryPairs)
+            || values.contains(where: endsWithName)
     }
 
-    private static func words(_ text: Substring) -> [Substring] {
-        text.formDecoded.split { !$0.isLetter && !$0.isNumber }
+    private func endsWithName(_ part: Substring) -> Bool {
+        !name.isEmpty && part.formDecoded.words.suffix(name.count).elementsEqual(name)
     }
 }

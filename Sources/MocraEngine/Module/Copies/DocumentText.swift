@@ -32,7 +32,7 @@ struct DocumentText: Sendable {
         writer.endObject()
         let json = writer.bytes
         facts = URLFingerprint(json.span).low
-        let names = Set(Self.words(of: response.url.requestTarget.formDecoded))
+        let names = Set(response.url.requestTarget.formDecoded.words)
         blocks = visible.blocks.map { block in
             let text = Array(block.text.drop { $0 == UInt8(ascii: " ") })
             let isNote = text.count <= Self.noteBytesMax && !block.hasCode && Self.isNote(text, names: names)
@@ -67,7 +67,7 @@ struct DocumentText: Sendable {
         guard text.allSatisfy({ $0.isLetter || $0.isNumber || notePunctuation.contains($0) }) else {
             return false
         }
-        return words(of: text).allSatisfy { word in
+        return text.words.allSatisfy { word in
             guard word.contains(where: \.isNumber) else {
                 return word.count < 3 || !word.allSatisfy(\.isUppercase) || names.contains(word)
             }
@@ -89,8 +89,6 @@ struct DocumentText: Sendable {
         }
         return needsNames ? nil : true
     }
-
-    private static func words(of text: String) -> [Substring] { text.split { !$0.isLetter && !$0.isNumber } }
 
     init(_ reader: inout RowReader) throws(RowError) {
         (facts, byteCount) = (try reader.sortable64(), try reader.count())

@@ -165,7 +165,7 @@ final class FrontierStore: @unchecked Sendable {
         func admitPlainLinks(through position: Int) throws(StoreError) {
             guard let plain, !selected.isEmpty else { return }
             let all = plain.links.links
-            let next = selected.prefix { all[Int($0)].position <= position }
+            let next = selected.prefix { Int(all[Int($0)].position) <= position }
             try admit(plain, next, host: host, parentLog: parentLog, &batch, &admission)
             selected = selected.dropFirst(next.count)
         }

@@ -83,7 +83,7 @@ package struct FrontierTable {
         if lastJoined?.key.host != host { lastJoined = open[host] }
         guard let open = lastJoined, open.parentLog == parentLog else { return nil }
         if open.siblings !== links {
-            guard links.template.isSibling(of: open.first) else { return nil }
+            guard links.completion == nil, links.template.isSibling(of: open.first) else { return nil }
             open.siblings = links
         }
         let (link, urls) = (links.links[index], links.urls)

@@ -208,7 +208,8 @@ final class PersistentCommitPath: CommitPath {
         else { return .now }
         let isAwaited =
             page.participant != nil || page.entry.holdsSession || page.onDiscovery != nil
-            || !commit.routed.isEmpty || commit.effects.found.contains { $0.refusal == nil }
+            || !commit.routed.isEmpty || commit.plain?.links.completion != nil
+            || commit.effects.found.contains { $0.refusal == nil }
         return isAwaited ? .now : .soon
     }
 

@@ -6,14 +6,9 @@ final class CandidateBuilder: Sendable {
     /// Plain links that have the same verdict.
     private struct PlainGroup {
         var links: [PlainLinks.Link] = []
-        /// The index of the first among the page's links.
-        var first: Int = 0
 
-        mutating func append(_ link: PlainLinks.Link, at index: Int, of count: Int) {
-            if links.isEmpty {
-                links.reserveCapacity(count - index)
-                first = index
-            }
+        mutating func append(_ link: PlainLinks.Link, of count: Int) {
+            if links.isEmpty { links.reserveCapacity(count - Int(link.index)) }
             links.append(link)
         }
     }
@@ -49,7 +44,7 @@ final class CandidateBuilder: Sendable {
     ) -> FoundRequests {
         let source = RequestSource(page)
         var result = candidates(output.listedRequests, from: source, lineages, outside: outside, seen: &seen)
-        if let links = output.links { add(links, from: source, to: &result, &seen) }
+        if let links = output.links { add(links, output.linkNotes, from: source, to: &result, &seen) }
         return result
     }
 
@@ -115,7 +110,7 @@ final class CandidateBuilder: Sendable {
     /// Adds a page's links to `result`. Most links are duplicates, so plain references are judged and
     /// deduplicated without being parsed.
     private func add(
-        _ links: PageLinks, from source: RequestSource, to result: inout FoundRequests,
+        _ links: PageLinks, _ notes: LinkNotes?, from source: RequestSource, to result: inout FoundRequests,
         _ seen: inout some SeenFilter
     ) {
         let role = modules[source.module].linkRole(step: source.node, isFromPage: true)
@@ -125,6 +120,8 @@ final class CandidateBuilder: Sendable {
         let host = rules.verdict(onHostOf: links.base, role, module: source.module, depth: source.depth)
         let (seeds, patterns) = (modules[source.module].scope.seedIndex, result.patterns)
         let (urls, ends) = rules.keepsPlainLinks(of: links.base) ? links.plainURLs() : ([], [])
+        var completion: PlainLinks.Completion?
+        if let notes { completion = { self.attach(notes.note(for: links[$1].url), to: &$0) } }
         var allowed = PlainGroup()
         var excluded = PlainGroup()
         var end: UInt32 = 0
@@ -137,19 +134,24 @@ final class CandidateBuilder: Sendable {
             let start = exchange(&end, with: ends.isEmpty ? 0 : ends[index])
             let url = urls.span.extracting(Int(start)..<Int(end))
             guard end > start, rules.keepsPlain(url), seeds?.contains(href: url) != true else {
-                let pending = pending(Request(links[index].url), node: source.node, from: source, &result)
-                add(pending, depth: source.depth, to: &result, &seen)
+                let link = links[index].url
+                let pending = pending(Request(link), node: source.node, from: source, &result)
+                let isNoted = notes?.applies(to: link) == true
+                if add(pending, depth: source.depth, mayWait: !isNoted, to: &result, &seen), isNoted {
+                    completion?(&result.found[result.found.count - 1], index)
+                }
                 continue
             }
             let identity = Request.identity(ofGet: URLFingerprint(url), namespace: namespace)
             let link = PlainLinks.Link(
-                identity: identity, start: start, end: end, position: result.found.count)
+                identity: identity, start: start, end: end, position: UInt32(result.found.count),
+                index: UInt32(index))
             let verdict = rules.verdict(on: url, after: host, patterns)
             result.tally.add(verdict, by: patterns, on: url)
             if staysBytes, verdict.refusal == host.refusal {
-                allowed.append(link, at: index, of: count)
+                allowed.append(link, of: count)
             } else if staysBytes, verdict.refusal == .filter {
-                excluded.append(link, at: index, of: count)
+                excluded.append(link, of: count)
             } else if isBaseFiltered,
                 seen.recordOrDrop(identity, depth: source.depth, isRefused: verdict.refusal != nil)
             {
@@ -157,25 +159,40 @@ final class CandidateBuilder: Sendable {
             } else {
                 let pending = pending(
                     Request(links.target(at: index)), node: source.node, from: source, &result)
-                result.found.append(candidate(pending, identity, depth: source.depth, verdict))
+                var candidate = candidate(pending, identity, depth: source.depth, verdict)
+                completion?(&candidate, index)
+                result.found.append(candidate)
             }
         }
         func plainLinks(_ group: PlainGroup, _ verdict: LinkRules.Verdict) -> PlainLinks? {
-            guard let identity = group.links.first?.identity else { return nil }
+            guard let first = group.links.first else { return nil }
             let pending = pending(
-                Request(links.target(at: group.first)), node: source.node, from: source, &result)
-            let template = candidate(pending, identity, depth: source.depth, verdict)
-            return PlainLinks(template: template, urls: urls, links: group.links)
+                Request(links.target(at: Int(first.index))), node: source.node, from: source, &result)
+            let template = candidate(pending, first.identity, depth: source.depth, verdict)
+            return PlainLinks(template: template, urls: urls, links: group.links, completion: completion)
         }
         let plain = plainLinks(allowed, host)
         let refused = plainLinks(excluded, LinkRules.Verdict(role: host.role, refusal: .filter))
         (result.plain, result.excluded) = (plain, refused)
     }
 
+    /// Gives a link's candidate its note, and the priority that follows from it.
+    private func attach(_ note: LinkNote?, to candidate: inout FrontierCandidate<PendingRequest>) {
+        // A link to a streamed seed has become that seed.
+        guard let note, candidate.payload.parent != nil else { return }
+        note.attach(to: &candidate.payload.request)
+        guard ranksLinks, candidate.priority == modules[candidate.payload.moduleIndex].priority else {
+            return
+        }
+        candidate.priority = Self.saturatingSum(note.priority(of: candidate.url), candidate.priority)
+    }
+
+    /// Returns whether it has appended a candidate to `result.found`.
+    @discardableResult
     private func add(
-        _ link: consuming PendingRequest, depth: Int, to result: inout FoundRequests,
+        _ link: consuming PendingRequest, depth: Int, mayWait: Bool = true, to result: inout FoundRequests,
         _ seen: inout some SeenFilter
-    ) {
+    ) -> Bool {
         var (pending, depth) = (link, depth)
         let (identity, url) = (identity(of: pending), pending.request.url)
         let isOutbound = politeness.weights != nil && !url.hasHost(of: pending.parent)
@@ -185,19 +202,20 @@ final class CandidateBuilder: Sendable {
         // Only the link's own shard knows whether a seed's redirect has brought its host into scope.
         let mayBeDropped =
             verdict.refusal != .scope || !urlRules.mayBeInOtherScope(url, foundOn: pending.parent)
-        if let outside = result.outside, let identity, mayBeDropped {
+        if mayWait, let outside = result.outside, let identity, mayBeDropped {
             let outcome = outside.add(pending, identity, depth: depth, verdict.refusal, &seen)
             if outcome == .isDuplicate { result.known += 1 }
-            guard outcome == .isAdmittedNow else { return }
+            guard outcome == .isAdmittedNow else { return false }
         }
         if isOutbound { result.outbound.append(url) }
         if let identity, mayBeDropped, isFiltered(url),
             seen.recordOrDrop(identity, depth: depth, isRefused: verdict.refusal != nil)
         {
             result.known += 1
-        } else {
-            result.found.append(candidate(pending, identity, depth: depth, verdict))
+            return false
         }
+        result.found.append(candidate(pending, identity, depth: depth, verdict))
+        return true
     }
 
     @inline(__always)

@@ -70,7 +70,10 @@ final class PageProcessor {
         if let verdict = responses.apply(to: &response, attempt) { return verdict }
         switch attempt.decision {
         case .parse:
-            response.expectsTree = context.modules[attempt.module].nodes[attempt.page.nodeIndex].readsTree
+            let module: CompiledModule = context.modules[attempt.module]
+            response.expectsTree =
+                module.nodes[attempt.page.nodeIndex].readsTree
+                || context.plan.configuration.frontier.wantsDocuments && module.isSiteCrawl
             if let verdict = await pipeline.run(pipeline.document, &response, attempt) { return verdict }
             // A stage may find that the document itself redirects.
             guard case .redirect = attempt.decision else { break }

@@ -7,7 +7,7 @@ import Synchronization
 /// `frontier.documents`, it is therefore done only where the order can save the user's time.
 final class LinkReader: OutputStage {
     /// What the elements that link to one URL say.
-    private struct Label {
+    private struct Label: Sendable {
         let text: String
         let isNofollow: Bool
         var isNamed: Bool = false
@@ -82,21 +82,25 @@ final class LinkReader: OutputStage {
             application = profile.application(of: document, at: page)
         }
         if let application { applications?.add(application) }
-        var labels: [WebURL: Label] = labels(in: document, on: page, kept: application?.profile.kept)
+        output.note(with: notes(for: response, in: application, output, module: module))
+        guard let application, let sitemap = ListAccounts.request(for: application, context, module: module),
+            case let requests = output.requests, requests.contains(where: { LinkNote($0)?.kind == .list })
+        else { return }
+        output = output.replacing(requests: requests + [sitemap], items: output.items)
+    }
+
+    private func notes(
+        for response: borrowing Response, in application: Application?, _ output: NodeOutput, module: Int
+    ) -> LinkNotes {
+        let page: WebURL = response.url
+        let labels: [UInt64: Label] = labels(in: response.document, on: page, kept: application?.profile.kept)
         let canonical: WebURL? = response.scan.summary.canonical.flatMap { try? WebURL($0) }
         let subjects: [PageSubject] = [page, canonical].compactMap { $0.map(PageSubject.init) }
         let saving: FileSaving? = context.modules[module].nodes[0].rules?.saving
-        var source: UInt64?
-        if output.skips[.noindex] != nil, let own = LinkNote(response.request) {
-            source = own.isAboutPage ? own.patternKey(of: page) : own.source ?? own.patternKey(of: page)
-        }
-        var requests: [Request] = output.requests
-        var noted: Set<WebURL> = []
-        var hasLists: Bool = false
-        for index in requests.indices where requests[index].origin == .link {
-            let url: WebURL = requests[index].url.canonicalView
-            guard url.hasHost(of: page), noted.insert(url).inserted else { continue }
-            let label: Label? = labels.removeValue(forKey: requests[index].writtenURL?.canonicalView ?? url)
+        let own: LinkNote? = output.skips[.noindex] == nil ? nil : LinkNote(response.request)
+        let source: UInt64? = own.map { ($0.isAboutPage ? nil : $0.source) ?? $0.patternKey(of: page) }
+        return LinkNotes(on: page) { url, written in
+            let label: Label? = labels[written.fingerprint.low]
             var note = LinkNote()
             note.text = label?.text ?? ""
             note.isNamed = label?.isNamed == true
@@ -106,31 +110,26 @@ final class LinkReader: OutputStage {
             if let application, label?.isKept != true, !Self.isWantedFile(url, saving) {
                 note.classify(url, in: application)
             }
-            if note.kind == .list { hasLists = true }
             // Such a link is like any without a note, which is cheaper to store.
-            if note.kind == .link, note.priority(of: url) == 0, !note.isAboutPage, source == nil { continue }
-            note.attach(to: &requests[index])
+            let isOrdinary: Bool = note.kind == .link && note.priority(of: url) == 0 && !note.isAboutPage
+            return isOrdinary && source == nil ? nil : note
         }
-        if hasLists, let application,
-            let sitemap = ListAccounts.request(for: application, context, module: module)
-        {
-            requests.append(sitemap)
-        }
-        output = output.replacing(requests: requests, items: output.items)
     }
 
     private static func isWantedFile(_ url: WebURL, _ saving: FileSaving?) -> Bool {
         url.query == nil && saving?.showsWantedFile(url) == true
     }
 
-    private func labels(in document: HTMLDocument, on page: WebURL, kept: HTMLSelector?) -> [WebURL: Label] {
+    /// By the hashes of the links' `canonicalView`s.
+    private func labels(in document: HTMLDocument, on page: WebURL, kept: HTMLSelector?) -> [UInt64: Label] {
         let (base, hostHash): (WebURL, UInt64) = (document.baseURL, page.hostHash)
         let keptNodes: Set<HTMLNode> = Set(kept.map { document.css($0).nodes } ?? [])
-        var labels: [WebURL: Label] = [:]
-        for anchor in document.css(Self.anchors).nodes {
-            guard let url = document.resolve(anchor["href"] ?? "", against: base)?.canonicalView,
-                url.hasHost(of: page)
+        let anchors: [HTMLNode] = document.css(Self.anchors).nodes
+        var labels: [UInt64: Label] = Dictionary(minimumCapacity: anchors.count)
+        for anchor in anchors {
+            guard let url = document.resolve(anchor["href"] ?? "", against: base), url.hasHost(of: page)
             else { continue }
+            let hash: UInt64 = url.canonicalView.fingerprint.low
             var text: String = anchor.meteredText
             // Its ASCII white space is collapsed already.
             if !text.utf8.span.isWithin(0x20...0x7E) {
@@ -141,11 +140,10 @@ final class LinkReader: OutputStage {
                 anchor["rel"]?.lowercased().split(whereSeparator: \.isWhitespace).contains("nofollow") == true
             let isShort: Bool = text.utf8.count <= LinkNote.textMax
             var label: Label =
-                labels[url]
+                labels[hash]
                 ?? Label(
                     text: isShort ? text : String(text.unicodeScalars.prefix(LinkNote.textMax)),
                     isNofollow: isNofollow)
-            let hash: UInt64 = url.fingerprint.low
             if !text.isEmpty,
                 names.update(text[...].stableHash ^ hostHash, default: hash, { $0 == hash }),
                 !isNofollow
@@ -154,7 +152,7 @@ final class LinkReader: OutputStage {
                 if wantsDocuments { named.update(hash, default: true) { _ in } }
             }
             if keptNodes.contains(anchor) { label.isKept = true }
-            labels[url] = label
+            labels[hash] = label
         }
         return labels
     }
