@@ -37,7 +37,7 @@ struct CapacityCommand: Benchmark {
             "Number of loops and cores. Repeatable (default: one, half of the cores, and all).",
             valueName: "count"))
     var loops: [Int] = []
-    @Option(help: "Length of each window, after a warm-up of a quarter as long (default: 4 to 10).")
+    @Option(help: "Length of each window, after its warm-up (default: 4 to 10).")
     var seconds: Double?
     @Option(help: "Number of interleaved rounds.")
     var rounds: Int = 3

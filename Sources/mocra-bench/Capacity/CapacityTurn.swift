@@ -30,6 +30,9 @@ struct CapacityTurn {
         var origin: OriginStatus
     }
 
+    /// A crawl reads the link texts of its first 1,000 pages, so these cost more than later ones.
+    private static let warmupPagesMin: Int = 1_200
+
     let setup: CapacityBench
     let workload: Workload
     let loops: Int
@@ -73,6 +76,7 @@ struct CapacityTurn {
         try await observe(seconds: 60) { sampler.pages > 0 }
         guard sampler.pages > 0 else { throw crawler.failure("the crawl fetched no page") }
         try await observe(seconds: setup.warmupSeconds)
+        try await observe(seconds: setup.seconds) { sampler.pages >= Self.warmupPagesMin }
         let before = try await counters()
         sampler.restart()
         threads = ThreadActivity(pid: crawler.pid)
@@ -108,7 +112,7 @@ struct CapacityTurn {
             folder + "/items.jsonl", "--loops", "\(loops)", "--delay", "0", "--concurrency", "2",
             "--allow-private", "--disk-reserve", "0", "--quiet",
             // The crawler ends by itself if this process is killed.
-            "--max-time", "\(Int(setup.warmupSeconds + setup.seconds) + 130)",
+            "--max-time", "\(Int(setup.warmupSeconds + 2 * setup.seconds) + 130)",
         ] + extra + settings.flatMap { ["--set", $0] }
     }
 
