@@ -191,7 +191,8 @@ public struct NodeOutput: Sendable {
     mutating func listLinks() {
         guard links != nil else { return }
         listedRequests += linkRequests
-        (links, linkNotes) = (nil, nil)
+        links = nil
+        linkNotes = nil
     }
 
     /// Gives the page's links these notes.

@@ -14,7 +14,7 @@ final class PlainLinks: Sendable {
         let index: UInt32
     }
 
-    /// Adds what is particular to a link. It gets the link's index among those of its page.
+    /// Gives a candidate its `LinkNote` and priority, by the link's index. It runs on the store thread.
     typealias Completion = @Sendable (inout FrontierCandidate<PendingRequest>, Int) -> Void
 
     /// The candidate for the first link, before its completion.

@@ -5,7 +5,7 @@ import MocraFastPath
 ///
 /// Isolation: any thread.
 final class LinkNotes: Sendable {
-    /// Gets a link's `canonicalView`, and that of the URL which the page has for it.
+    /// Both are `canonicalView`s. `written` is the URL as the page wrote it, with any session id.
     typealias Maker = @Sendable (_ url: WebURL, _ written: WebURL) -> LinkNote?
 
     private let page: WebURL

@@ -36,10 +36,7 @@ final class FeatureContext: Sendable {
     /// False for a shard that only delivers its items.
     var startsWork: Bool { context.lifeCycle.startsWork }
 
-    /// Whether a module is a site crawl under `frontier.documents`.
-    func wantsDocuments(module: Int) -> Bool {
-        plan.configuration.frontier.wantsDocuments && modules[module].isSiteCrawl
-    }
+    func wantsDocuments(module: Int) -> Bool { context.wantsDocuments(module: module) }
 
     func hasStep(where isMatch: (StepRules) -> Bool) -> Bool {
         modules.contains { $0.nodes.contains { $0.rules.map(isMatch) == true } }

@@ -44,7 +44,9 @@ final class CandidateBuilder: Sendable {
     ) -> FoundRequests {
         let source = RequestSource(page)
         var result = candidates(output.listedRequests, from: source, lineages, outside: outside, seen: &seen)
-        if let links = output.links { add(links, output.linkNotes, from: source, to: &result, &seen) }
+        guard let links = output.links else { return result }
+        add(links, output.linkNotes, from: source, to: &result, &seen)
+        sortByPriority(&result)
         return result
     }
 
@@ -80,9 +82,13 @@ final class CandidateBuilder: Sendable {
             }
             add(pending, depth: request.isStep ? source.depth : source.stayDepth, to: &result, &seen)
         }
-        // Hosts take turns in the order of their arrival.
-        if defaultPriority != nil { result.found.sort { $0.priority > $1.priority } }
+        sortByPriority(&result)
         return result
+    }
+
+    /// Hosts take turns in the order of their arrival.
+    private func sortByPriority(_ result: inout FoundRequests) {
+        if defaultPriority != nil { result.found.sort { $0.priority > $1.priority } }
     }
 
     /// The candidate for a request that is not canonicalized further, such as a redirect target.
@@ -188,6 +194,8 @@ final class CandidateBuilder: Sendable {
     }
 
     /// Returns whether it has appended a candidate to `result.found`.
+    ///
+    /// - Parameter mayWait: False for a link that may get a note, which `WaitingLinks` cannot carry.
     @discardableResult
     private func add(
         _ link: consuming PendingRequest, depth: Int, mayWait: Bool = true, to result: inout FoundRequests,

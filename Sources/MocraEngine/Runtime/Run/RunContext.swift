@@ -123,6 +123,11 @@ final class RunContext: Sendable {
         return client
     }
 
+    /// Whether a module is a site crawl under `frontier.documents`.
+    func wantsDocuments(module: Int) -> Bool {
+        plan.configuration.frontier.wantsDocuments && modules[module].isSiteCrawl
+    }
+
     /// Whether a module's hosts and the operator's URL patterns include the URL.
     func isInScope(_ url: WebURL, module: Int, isSeed: Bool) -> Bool {
         urlRules.links.hasInScope(url, module: module) && (isSeed || urlRules.links.filter.allows(url))
