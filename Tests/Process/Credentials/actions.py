@@ -127,6 +127,7 @@ def test_a_link_is_judged_on_each_page(lab):
     assert fetched(site) == {"/second", "/read"}
 
 
+@pytest.mark.variants
 def test_a_logout_is_known_on_a_page_that_uses_up_its_budget_of_text(lab):
     nested = "<svg>" + "".join(f'<a href="/posts/{n}/delete">' for n in range(200)) + "word " * 200_000
     site = site_of(lab, {"/bye": ("Log out", "")}, nested)
