@@ -51,6 +51,19 @@ def test_views_are_left_out(lab: Lab, name: str, mark: str, documents: list[str]
     assert views[0] in crawl(lab, site, site.url + views[0], "--documents", "--no-state")[0]
 
 
+@pytest.mark.parametrize("flag", ["--no-state", "--fresh"])
+def test_a_view_that_every_page_links_to_counts_once(lab: Lab, flag: str) -> None:
+    def wiki_page(number: int) -> Reply:
+        later = {f"/app/wiki/{number + 1}": f"Part {number + 1}"} if number < 9 else {}
+        return page(f"Part {number}", {"/app/about": "About"} | later, TRAC)
+
+    site = Site(
+        lab, {f"/app/wiki/{number}": wiki_page(number) for number in range(1, 10)} | {"/": wiki_page(0)}
+    )
+    items, summary = crawl(lab, site, "--documents", flag)
+    assert len(items) == 10 and left_out(summary) == {"Trac views": 1}
+
+
 def test_the_later_pages_of_a_trac_query_are_fetched(lab: Lab) -> None:
     paging = '<div class=paging><a href="/app/query?order=id&page=2">2</a></div>'
     site = Site(lab, {"/": page("Tickets", {"/app/query?order=owner&page=2": "Owner"}, TRAC + paging)})

@@ -154,14 +154,16 @@ final class CandidateBuilder: Sendable {
                 index: UInt32(index))
             let verdict = rules.verdict(on: url, after: host, patterns)
             result.tally.add(verdict, by: patterns, on: url)
-            if staysBytes, verdict.refusal == host.refusal {
-                allowed.append(link, of: count)
-            } else if staysBytes, verdict.refusal == .filter {
-                excluded.append(link, of: count)
-            } else if isBaseFiltered,
+            let isGrouped = staysBytes && (verdict.refusal == host.refusal || verdict.refusal == .filter)
+            // If a URL was left out for its note, the store would queue it again for every later link to it.
+            if !isGrouped || notes != nil, isBaseFiltered,
                 seen.recordOrDrop(identity, depth: source.depth, isRefused: verdict.refusal != nil)
             {
                 result.known += 1
+            } else if isGrouped, verdict.refusal == host.refusal {
+                allowed.append(link, of: count)
+            } else if isGrouped {
+                excluded.append(link, of: count)
             } else {
                 let pending = pending(
                     Request(links.target(at: index)), node: source.node, from: source, &result)
