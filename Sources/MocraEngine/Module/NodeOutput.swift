@@ -179,12 +179,9 @@ public struct NodeOutput: Sendable {
     public mutating func followLinks(of response: borrowing Response) {
         listLinks()
         let all = response.writtenLinks
-        guard response.allowsAllLinks else {
-            let allowed = response.followable(among: Array(all))
-            skip(all.count - allowed.count, for: .nofollow)
-            return follow(contentsOf: allowed.lazy.map { Request(link: $0.url) })
-        }
-        links = all
+        let allowed = response.followable(among: all)
+        skip(all.count - allowed.count, for: .nofollow)
+        links = allowed
     }
 
     /// Turns `links` into `listedRequests`, so that requests which are added later stay behind them.

@@ -30,8 +30,8 @@ package struct PageRobotsPolicy: Sendable, Equatable {
     }
 
     /// Whether a link of a page with these directives is followed.
-    func follows(_ link: PageLink, _ directives: RobotsDirectives) -> Bool {
-        followsAll(directives) || !directives.nofollow && !link.nofollow
+    func follows(isNofollow: Bool, _ directives: RobotsDirectives) -> Bool {
+        followsAll(directives) || !directives.nofollow && !isNofollow
     }
 
     /// Whether every link of such a page is followed.

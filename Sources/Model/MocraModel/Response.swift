@@ -164,12 +164,14 @@ extension Response {
     }
 
     /// The links that the page lets this crawler follow: all, unless its `robots` say otherwise.
-    public var followableLinks: [PageLink] { followable(among: page.links) }
+    public var followableLinks: [PageLink] {
+        allowsAllLinks ? page.links : Array(followable(among: scan.links))
+    }
 
-    package func followable(among links: [PageLink]) -> [PageLink] {
+    package func followable(among links: PageLinks) -> PageLinks {
         let robots = robots
         if robotsPolicy.followsAll(robots) { return links }
-        return links.filter { robotsPolicy.follows($0, robots) }
+        return links.filtered { robotsPolicy.follows(isNofollow: $0, robots) }
     }
 
     /// Whether `followableLinks` has all links of the page.

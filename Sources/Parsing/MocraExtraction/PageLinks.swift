@@ -66,9 +66,13 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
     private func append(parsing range: Range<Int>, kind: PageLink.Kind, nofollow: Bool) -> Int? {
         // A crawl only counts invalid references, so the error is dropped.
         guard let url = try? parse(range) else { return nil }
+        append(url, kind: kind, nofollow: nofollow)
+        return url.href.utf8.count
+    }
+
+    private func append(_ url: WebURL, kind: PageLink.Kind, nofollow: Bool) {
         entries.append(Entry(target: .resolved(UInt32(resolved.count)), kind: kind, nofollow: nofollow))
         resolved.append(url)
-        return url.href.utf8.count
     }
 
     package func prepend(_ link: PageLink) {
@@ -91,6 +95,21 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
         let entry = entries[index]
         return PageLink(
             url: url(entry.target, withFragment: true), kind: entry.kind, nofollow: entry.nofollow)
+    }
+
+    /// The links whose `nofollow` passes the test. Plain references stay bytes.
+    package func filtered(byNofollow isKept: (Bool) -> Bool) -> PageLinks {
+        guard !entries.allSatisfy({ isKept($0.nofollow) }) else { return self }
+        let kept = PageLinks(base: base, queryEncoding: queryEncoding, arena: arena)
+        for entry in entries where isKept(entry.nofollow) {
+            switch entry.target {
+            case .plain(_, let start, let end):
+                _ = kept.append(Int(start)..<Int(end), kind: entry.kind, nofollow: entry.nofollow)
+            case .resolved(let index):
+                kept.append(resolved[Int(index)], kind: entry.kind, nofollow: entry.nofollow)
+            }
+        }
+        return kept
     }
 
     /// The URL of a link. That of a plain reference comes without its fragment.

@@ -79,6 +79,22 @@ import Testing
         #expect(links.leavesBase && links[2].url.href == "http://a.test/x#c")
     }
 
+    @Test func `a link is no duplicate of one that was filtered out`() throws {
+        let html =
+            ##"<a href="#a" rel=nofollow></a><a href="b.html" rel=nofollow></a>"##
+            + ##"<a href="?p" rel=nofollow></a><a href="#c"></a><a href="?q"></a><a href="#d"></a>"##
+        let bytes = Array(html.utf8)
+        let all = unsafe HTMLExtractor.scan(
+            bytes.span.bytes, documentURL: try WebURL("http://a.test/x"), charset: nil, isXML: false
+        ).links
+        let links = all.filtered { !$0 }
+        #expect(Array(links) == Array(all).filter { !$0.nofollow })
+        #expect(links.indices.map(links.isRepeat) == [false, false, true])
+        #expect(links.plainURLs().bytes == Array("http://a.test/x".utf8))
+        #expect(!links.leavesBase && links.resolved.map(\.href) == ["http://a.test/x?q"])
+        #expect(all.filtered { _ in true } === all)
+    }
+
     @Test func `the fast link resolver and the URL parser agree on any number of ../ segments`() throws {
         let base = try WebURL("http://a.test/" + String(repeating: "d/", count: 14) + "page")
         for count in 0..<18 {

@@ -109,15 +109,14 @@ struct RobotsDirectivesTests {
     }
 
     @Test("a rel=nofollow link is followed unless the policy forbids it")
-    func aSingleLinksNofollowIsFollowedUnlessThePolicySaysElse() throws {
-        let link = PageLink(url: try WebURL("http://a.test/"), kind: .a, nofollow: true)
-        #expect(policy.follows(link, RobotsDirectives()))
-        #expect(!policy.follows(link, directives(false, true)))
+    func aSingleLinksNofollowIsFollowedUnlessThePolicySaysElse() {
+        #expect(policy.follows(isNofollow: true, RobotsDirectives()))
+        #expect(!policy.follows(isNofollow: true, directives(false, true)))
         var strict = policy
         strict.followsNofollowLinks = false
-        #expect(!strict.follows(link, RobotsDirectives()))
+        #expect(!strict.follows(isNofollow: true, RobotsDirectives()))
         strict.obeysDirectives = false
-        #expect(strict.follows(link, RobotsDirectives()))
+        #expect(strict.follows(isNofollow: true, RobotsDirectives()))
     }
 
     @Test(
