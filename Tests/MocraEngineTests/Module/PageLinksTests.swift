@@ -91,7 +91,8 @@ import Testing
         #expect(Array(links) == Array(all).filter { !$0.nofollow })
         #expect(links.indices.map(links.isRepeat) == [false, false, true])
         #expect(links.plainURLs().bytes == Array("http://a.test/x".utf8))
-        #expect(!links.leavesBase && links.resolved.map(\.href) == ["http://a.test/x?q"])
+        #expect(!links.leavesBase)
+        #expect(links.resolved.map(\.href) == ["http://a.test/x?q"])
         #expect(all.filtered { _ in true } === all)
     }
 

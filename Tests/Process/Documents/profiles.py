@@ -64,6 +64,16 @@ def test_a_view_that_every_page_links_to_counts_once(lab: Lab, flag: str) -> Non
     assert len(items) == 10 and left_out(summary) == {"Trac views": 1}
 
 
+@pytest.mark.parametrize("flag", ["--no-state", "--fresh"])
+def test_a_view_stays_left_out_when_a_markdown_file_links_to_it(lab: Lab, flag: str) -> None:
+    start = page("Start", {"/app/about": "About", "/app/wiki/a": "First"}, TRAC)
+    pages = {"/": start, "/app/wiki/a": page("First", {"/app/notes.md": "Notes"}, TRAC)}
+    site = Site(lab, pages | {"/app/notes.md": Reply("[About](/app/about)", "text/markdown")})
+    _, summary = crawl(lab, site, "--documents", flag, "--concurrency", "1", "--delay", "50")
+    assert "/app/notes.md" in site.paths and "/app/about" not in site.paths
+    assert left_out(summary) == {"Trac views": 1}
+
+
 def test_the_later_pages_of_a_trac_query_are_fetched(lab: Lab) -> None:
     paging = '<div class=paging><a href="/app/query?order=id&page=2">2</a></div>'
     site = Site(lab, {"/": page("Tickets", {"/app/query?order=owner&page=2": "Owner"}, TRAC + paging)})

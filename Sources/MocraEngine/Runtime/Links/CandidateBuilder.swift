@@ -22,6 +22,7 @@ final class CandidateBuilder: Sendable {
     private let defaultPriority: (@Sendable (PendingRequest) -> Int)?
     private let keepsBytes: Bool
     private let ranksLinks: Bool
+    private let wantsDocuments: Bool
 
     /// - Parameter filteredLane: The lane whose hosts the seen filter knows. Nil if it knows all hosts, as
     ///   that of a store does.
@@ -35,6 +36,7 @@ final class CandidateBuilder: Sendable {
         defaultPriority = context.defaultPriority.callback
         keepsBytes = LinkShortcuts(context).arePossible
         ranksLinks = context.plan.configuration.frontier.ranksLinks
+        wantsDocuments = context.plan.configuration.frontier.wantsDocuments
     }
 
     /// The candidates for a page's requests and links.
@@ -155,8 +157,8 @@ final class CandidateBuilder: Sendable {
             let verdict = rules.verdict(on: url, after: host, patterns)
             result.tally.add(verdict, by: patterns, on: url)
             let isGrouped = staysBytes && (verdict.refusal == host.refusal || verdict.refusal == .filter)
-            // If a URL was left out for its note, the store would queue it again for every later link to it.
-            if !isGrouped || notes != nil, isBaseFiltered,
+            // The store would queue a left-out URL again for each link to it, so the lane drops those links.
+            if !isGrouped || wantsDocuments, isBaseFiltered,
                 seen.recordOrDrop(identity, depth: source.depth, isRefused: verdict.refusal != nil)
             {
                 result.known += 1
