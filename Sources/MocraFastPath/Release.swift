@@ -1,4 +1,4 @@
 /// This release of mocra.
 package enum Release {
-    package static let version: String = "0.8.0"
+    package static let version: String = "0.9.0"
 }

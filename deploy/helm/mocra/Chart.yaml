@@ -3,5 +3,5 @@ apiVersion: v2
 name: mocra
 description: A mocra crawl engine node
 type: application
-version: 0.8.0
-appVersion: 0.8.0
+version: 0.9.0
+appVersion: 0.9.0
