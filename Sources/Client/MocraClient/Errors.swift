@@ -9,6 +9,9 @@ public struct FetchStatusError: Error, Sendable, CustomStringConvertible {
     /// The response's body, which often explains the status. It is empty for a stream.
     public let body: [UInt8]
 
+    /// Whether the status is one that the default policy retries.
+    public var isRetryable: Bool { FetchClient.RetryPolicy.idempotent.statuses.contains(status) }
+
     /// The URL without its query, and the status. It omits the body, which may hold private data.
     public var description: String { "\(url.shown) responded with status \(status)" }
 }
@@ -23,6 +26,14 @@ extension FetchError {
     }
 
     static var cancelled: FetchError { .final(.cancelled, "CANCELLED", "the fetch was cancelled") }
+
+    /// A middleware's own error, with its advice on retrying.
+    static func middleware(_ cause: any Error) -> FetchError {
+        var error: FetchError = .final(.internal, "MIDDLEWARE", "a middleware failed: \(cause)")
+        error.isRetryable =
+            (cause as? FetchError)?.isRetryable ?? (cause as? FetchStatusError)?.isRetryable ?? false
+        return error
+    }
 
     static func tooLarge(_ bytesMax: Int) -> FetchError {
         .final(.tooLarge, "TOO_LARGE", "the body is larger than the limit of \(bytesMax) bytes")

@@ -9,6 +9,11 @@ import Testing
 struct ClientGuideTests {
     private struct Item: Codable {}
 
+    private struct Grant: Decodable {
+        let token: String
+        let seconds: Int
+    }
+
     private func configure(token: String) throws -> FetchClient {
         var configuration = FetchClient.Configuration.internalServices
         configuration.headers = [.bearer(token)]
@@ -17,6 +22,18 @@ struct ClientGuideTests {
         configuration.network.proxy = try FetchProxy.fromEnvironment()
         let client = try FetchClient(configuration)
         return client
+    }
+
+    private func authenticate(_ configuration: inout FetchClient.Configuration, credentials: FetchClient.Body)
+        throws
+    {
+        let login = try FetchClient(.internalServices)
+        let tokens = try BearerAuthentication(origin: "https://api.example.org") {
+            let response = try await login.post("https://login.example.org/token", body: credentials)
+            let grant = try response.requireSuccess().json(Grant.self)
+            return .init(grant.token, lifetime: .seconds(grant.seconds))
+        }
+        configuration.middleware = [tokens]
     }
 
     private func call(_ client: FetchClient, url: URL, path: String) async throws {
@@ -35,6 +52,9 @@ struct ClientGuideTests {
             print(event.type, try event.json(Item.self))
         }
 
+        let saved = try await client.download(url, to: path, bytesMax: 1 << 30)
+        print(saved.bytes)
+
         var request = try FetchClient.Request("http://sidecar/health")
         request.unixSocket = "sidecar.sock"
         print(try await client.send(request).status)
@@ -45,7 +65,9 @@ struct ClientGuideTests {
         let mock = MockFetcher()
         try mock.on("http://catalogue/items", .failure(.reset), .redirect(to: "/v2/items"))
         try mock.on("http://catalogue/v2/items", .text("[]"))
-        let client = try FetchClient(mock: mock)
+        var configuration = FetchClient.Configuration.internalServices
+        configuration.retry.schedule = .none
+        let client = try FetchClient(mock: mock, configuration)
         #expect(try await client.get("http://catalogue/items").json([Item].self).isEmpty)
         #expect(mock.requests.count == 3)
     }

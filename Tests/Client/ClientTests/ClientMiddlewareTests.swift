@@ -3,7 +3,7 @@ import MocraFastPathTesting
 import TestSupport
 import Testing
 
-// The examples of docs/http-client.md.
+/// A middleware that sends an attempt twice.
 struct BearerTokens: FetchMiddleware {
     /// Returns the cached token, or a new one if that is the rejected one.
     let token: @Sendable (_ rejected: String?) async throws -> String
@@ -20,6 +20,7 @@ struct BearerTokens: FetchMiddleware {
     }
 }
 
+// The example of docs/http-client.md.
 struct Signatures: FetchMiddleware {
     let sign: @Sendable (_ head: String, _ body: [UInt8]?) -> String
 
@@ -76,7 +77,9 @@ struct ClientMiddlewareTests {
         try mock.on(url, method: "POST", .response(401), .response(401))
         let refused = FetchError(kind: .connect, code: "CONNECT_REFUSED", message: "no", isRetryable: true)
         let failing = BearerTokens { if $0 == nil { "old" } else { throw refused } }
-        #expect(try await failure { try await client(failing).post(url) }.code == "MIDDLEWARE")
+        let error = try await failure { try await client(failing).post(url, retry: .anyMethod) }
+        #expect(error.code == "MIDDLEWARE")
+        #expect(error.isRetryable)
         let large = FetchClient.Body.once(sequence([noise(2 << 20)]))
         #expect(try await failure { try await client(tokens).post(url, body: large) }.code == "MIDDLEWARE")
         #expect(mock.requests.count == 2)

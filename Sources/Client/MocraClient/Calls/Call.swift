@@ -99,6 +99,7 @@ struct Call: ~Copyable {
         attempt.expectsContinue = request.expectsContinue && hasBody
         return MiddlewareChain(
             attempt, body: request.body, upload: hasBody ? upload : nil, client: client, streams: streams,
+            releasesAtHead: request.releasesPermitAtHead,
             deadline: client.defaults.hasWindow ? nil : deadline,
             middleware: hasLeftOrigin ? client.defaults.limiters : client.defaults.middleware)
     }
@@ -132,7 +133,8 @@ struct Call: ~Copyable {
         }
         var error = error
         wasUnanswered = error.kind == .timeoutFirstByte
-        if error.isRetryable, error.kind != .timeoutTotal,
+        // A middleware's own request, such as one for a token, has had its retries.
+        if error.isRetryable, error.kind != .timeoutTotal, error.code != "MIDDLEWARE",
             let waitMs = busyWaitMs(after: error)
                 ?? (retryPolicy.includesErrors ? takeRetry(askedMs: 0, isUnsent: error.precedesRequest) : nil)
         {

@@ -40,7 +40,7 @@ extension FetchClient {
         }
 
         let fetched: FetchedResponse
-        let rest: Rest
+        var rest: Rest
         let chain: MiddlewareChain
 
         /// The status code, 200 to 999.

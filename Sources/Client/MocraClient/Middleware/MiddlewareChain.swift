@@ -7,6 +7,8 @@ final class MiddlewareChain: Sendable {
         var isSending = false
         var hasSent = false
         var failure: FetchError?
+        /// Those of the streamed replies so far.
+        var permits: [OriginPermit] = []
     }
 
     /// The attempt without its body, which each send opens again.
@@ -15,6 +17,7 @@ final class MiddlewareChain: Sendable {
     private let upload: RecordedUpload?
     let client: FetchClient
     private let streams: Bool
+    private let releasesAtHead: Bool
     /// Nil if each send gets the request's whole timeout.
     let deadline: LoopInstant?
     private let middleware: [any FetchMiddleware]
@@ -22,15 +25,24 @@ final class MiddlewareChain: Sendable {
 
     init(
         _ request: FetchRequest, body: FetchClient.Body, upload: RecordedUpload?, client: FetchClient,
-        streams: Bool, deadline: LoopInstant?, middleware: [any FetchMiddleware]
+        streams: Bool, releasesAtHead: Bool, deadline: LoopInstant?, middleware: [any FetchMiddleware]
     ) {
         self.request = request
         self.body = body
         self.upload = upload
         self.client = client
         self.streams = streams
+        self.releasesAtHead = releasesAtHead
         self.deadline = deadline
         self.middleware = middleware
+    }
+
+    /// False if the body can be read only once, and its start is gone.
+    var canSendAgain: Bool { upload?.isWhole ?? true }
+
+    /// The latest end of a wait that a middleware begins now.
+    func waitEnd(from now: LoopInstant) -> LoopInstant {
+        deadline ?? now.advanced(byMs: request.timeoutMs ?? .max)
     }
 
     func load() async throws(FetchError) -> (FetchedResponse, TransferEnding) {
@@ -51,6 +63,20 @@ final class MiddlewareChain: Sendable {
         return try await middleware[attempt.position].intercept(next)
     }
 
+    /// Whether the reply's body is a download that is still to come. An error page or a redirect is none, and
+    /// an event stream has no end.
+    func isDownload(_ opened: OpenedResponse) -> Bool {
+        !releasesAtHead && opened.head.status < 300 && request.method != "HEAD" && opened.length != 0
+            && !opened.head.headers.declareEvents
+    }
+
+    func note(_ permit: OriginPermit) { state.withLock { $0.permits.append(permit) } }
+
+    /// A middleware that sends again still has its earlier reply, and must not wait for that one's permit.
+    func releasePermits() {
+        for permit in state.withLock({ exchange(&$0.permits, with: []) }) { permit.release() }
+    }
+
     /// Marks an error as this attempt's own, so that the call handles it as it does the transport's.
     func failing(with error: FetchError) -> FetchError {
         state.withLock { $0.failure = error }
@@ -60,14 +86,20 @@ final class MiddlewareChain: Sendable {
     private static var foreignReply: FetchError { .invalid("a middleware returned another attempt's reply") }
 
     private func run() async throws(FetchError) -> FetchClient.Reply {
-        defer { state.withLock { $0.isOpen = false } }
+        defer {
+            // From here on, only its body keeps a permit. They are dropped outside the lock.
+            _ = state.withLock { state in
+                state.isOpen = false
+                return exchange(&state.permits, with: [])
+            }
+        }
         do {
             return try await pass(FetchClient.Attempt(headers: request.headers, chain: self, position: 0))
         } catch {
             // The error of another request, such as one for a token, must not cause a retry of this one.
             if let failure = state.withLock({ $0.failure }), failure == error as? FetchError { throw failure }
             if Task.isCancelled { throw .cancelled }
-            throw .final(.internal, "MIDDLEWARE", "a middleware failed: \(error)")
+            throw .middleware(error)
         }
     }
 
@@ -103,7 +135,9 @@ final class MiddlewareChain: Sendable {
             guard !state.hasSent || upload?.rewind() ?? true else {
                 throw .invalid("the body can be read only once, and is too large to be sent again")
             }
-            state = State(isSending: true, hasSent: true)
+            state.isSending = true
+            state.hasSent = true
+            state.failure = nil
         }
     }
 }

@@ -8,7 +8,8 @@ internal import MocraHTTPRules
 ///
 /// Attempts wait in arrival order, first for a permit and then for their turn. Each origin's concurrency
 /// limit follows its latency, and falls after a 429, a 503 or a timeout. The `Retry-After` of those responses
-/// pauses the origin for up to an hour. A stream holds its permit until its head has arrived.
+/// pauses the origin for up to an hour. A stream with status 2xx holds its permit until its body ends or is
+/// dropped, unless it has server-sent events or its request sets `releasesPermitAtHead`.
 ///
 /// Unlike other middleware, it still runs after a redirect has left the call's origin. Put it after any
 /// middleware that sends an attempt twice. Several clients can share one.
@@ -44,6 +45,7 @@ public final class OriginLimiter: FetchMiddleware {
 
     /// Waits until the attempt may start, sends it, and learns from the result.
     public func intercept(_ attempt: FetchClient.Attempt) async throws -> FetchClient.Reply {
+        attempt.chain.releasePermits()
         let clock = attempt.chain.client.transport
         let origin = attempt.url.origin
         let arrival = clock.now
@@ -56,13 +58,21 @@ public final class OriginLimiter: FetchMiddleware {
             start = clock.now
         }
         do {
-            let reply = try await attempt.chain.pass(attempt)
+            var reply = try await attempt.chain.pass(attempt)
             let end = clock.now
+            // A stream's latency ends with its head, because the rest depends on its reader.
+            let answer: ConcurrencyLimitMachine.Outcome = .answer(
+                latencyNs: end.nanoseconds - start.nanoseconds)
             if reply.status == 429 || reply.status == 503 {
                 let pauseMs = reply.header("retry-after").flatMap { RetryAfter.waitMs($0, now: .now()) }
                 gates.leave(pass, .overload, pauseMs: pauseMs, at: end)
+            } else if case .streamed(var opened) = reply.rest, attempt.chain.isDownload(opened) {
+                let permit = OriginPermit(pass, of: gates, outcome: answer, clock: clock)
+                attempt.chain.note(permit)
+                opened.source = PermittedBody(base: opened.source, permit: permit)
+                reply.rest = .streamed(opened)
             } else {
-                gates.leave(pass, .answer(latencyNs: end.nanoseconds - start.nanoseconds), at: end)
+                gates.leave(pass, answer, at: end)
             }
             return reply
         } catch {
@@ -87,8 +97,7 @@ public final class OriginLimiter: FetchMiddleware {
         async throws(FetchError) -> Gates.Pass
     {
         let visit = Gates.Visit(
-            at: arrival, deadline: chain.deadline,
-            pauseEndMax: chain.deadline ?? arrival.advanced(byMs: chain.request.timeoutMs ?? .max),
+            at: arrival, deadline: chain.deadline, pauseEndMax: chain.waitEnd(from: arrival),
             clock: chain.client.transport, owner: chain.client.defaults)
         do {
             return try await gates.enter(origin, visit)

@@ -113,7 +113,7 @@ extension FetchClient {
             case .bytes(let bytes):
                 request.body = bytes
             case .segments(let segments):
-                try await SegmentReader.open(segments, into: &request)
+                try await SegmentReader.supply(segments, to: &request)
             case .once(let length, _):
                 request.content = upload.map { FetchContent(length: length, next: $0.reader()) }
             case .replayable(let length, let make):

@@ -65,6 +65,9 @@ extension FetchClient {
         public var proxy = FetchProxyChoice.asConfigured
         /// Sends `Expect: 100-continue`, and over HTTP/1.1 waits up to a second before sending the body.
         public var expectsContinue = false
+        /// Makes a stream give its ``OriginLimiter`` permit back when the head arrives, as event streams do.
+        /// Set it if you call the same origin while you read the stream.
+        public var releasesPermitAtHead: Bool = false
 
         /// Creates a request. `query` is encoded, and appended to the URL's own.
         /// - Errors: `.config` if the URL is invalid.

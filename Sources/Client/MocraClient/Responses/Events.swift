@@ -112,17 +112,12 @@ extension FetchClient {
                     case .request(let request, let client): try await send(request, with: client)
                     case .response(let stream): stream
                     }
-                guard stream.isSuccess else {
-                    let body = try? await stream.body.first(bytes: 64 << 10)
-                    throw FetchStatusError(
-                        url: stream.url, status: stream.status, headers: stream.headers, body: body ?? [])
-                }
+                guard stream.isSuccess else { throw await stream.statusError() }
                 if stream.status == 204 {
                     isOver = true
                     return nil
                 }
-                let type = stream.header("content-type")?.prefix { $0 != ";" && $0 != " " }.lowercased()
-                guard type == "text/event-stream" else {
+                guard stream.headers.declareEvents else {
                     throw stream.body.reader.fail(
                         .final(.protocol, "NOT_EVENTS", "the response's type is not text/event-stream"))
                 }
@@ -153,5 +148,13 @@ extension FetchClient.Stream {
     /// - Parameter eventBytesMax: The size of the largest event.
     public func events(eventBytesMax: Int = 1 << 20) -> FetchClient.Events {
         FetchClient.Events(source: .response(self), reconnectsMax: 0, eventBytesMax: eventBytesMax)
+    }
+}
+
+extension [HeaderField] {
+    /// Whether the `Content-Type` is that of server-sent events.
+    var declareEvents: Bool {
+        let type: String? = first { $0.isNamed("content-type") }?.value
+        return type?.prefix { $0 != ";" && $0 != " " }.lowercased() == "text/event-stream"
     }
 }

@@ -50,6 +50,12 @@ extension FetchClient {
 
         /// Ends the fetch now. Reading the rest of the body then throws `.cancelled`.
         public func cancel() { body.reader.cancel() }
+
+        /// The error for an unwanted status, with the start of the body. It ends the fetch.
+        func statusError() async -> FetchStatusError {
+            let start: [UInt8]? = try? await body.first(bytes: 64 << 10)
+            return FetchStatusError(url: url, status: status, headers: headers, body: start ?? [])
+        }
     }
 
     /// A streamed body. It ends without an error only if it is complete.

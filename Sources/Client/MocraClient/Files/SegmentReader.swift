@@ -1,5 +1,8 @@
-internal import Dispatch
+#if canImport(Glibc)
 internal import Glibc
+#else
+internal import Darwin
+#endif
 
 /// A piece of a request's body.
 enum UploadSegment: Sendable {
@@ -26,34 +29,25 @@ final class SegmentReader: @unchecked Sendable {
     /// A body of up to this size goes out with its head, before a server can respond and stop reading.
     private static let smallBytesMax = 32 << 10
 
-    private let queue = DispatchQueue(label: "mocra.client.files")
+    private let queue: FileQueue = FileQueue()
     /// What is left to read, each with its length at the start.
     private var segments: ArraySlice<(UploadSegment, length: Int)> = []
     private var offset = 0
     private var descriptor: Int32?
 
-    static func open(_ segments: [UploadSegment], into request: inout FetchRequest) async throws(FetchError) {
+    static func supply(_ segments: [UploadSegment], to request: inout FetchRequest) async throws(FetchError) {
         let reader = SegmentReader()
-        let length = try await reader.run { () throws(FetchError) in try reader.measure(segments) }
+        let length = try await reader.queue.run { () throws(FetchError) in try reader.measure(segments) }
         if length <= smallBytesMax {
-            request.body = try await reader.run { () throws(FetchError) in try reader.rest() }
+            request.body = try await reader.queue.run { () throws(FetchError) in try reader.rest() }
             return
         }
         request.content = FetchContent(length: length) {
-            try await reader.run { () throws(FetchError) in try reader.next() }
+            try await reader.queue.run { () throws(FetchError) in try reader.next() }
         }
     }
 
     deinit { closeFile() }
-
-    private func run<Value: Sendable>(
-        _ work: @escaping @Sendable () throws(FetchError) -> Value
-    ) async throws(FetchError) -> Value {
-        let result: Result<Value, FetchError> = await withCheckedContinuation { continuation in
-            queue.async { continuation.resume(returning: Result(catching: work)) }
-        }
-        return try result.get()
-    }
 
     private func measure(_ all: [UploadSegment]) throws(FetchError) -> Int {
         for segment in all {
@@ -95,9 +89,9 @@ final class SegmentReader: @unchecked Sendable {
         var chunk = [UInt8](repeating: 0, count: count)
         var got: Int
         repeat {
-            got = unsafe pread(descriptor ?? -1, &chunk, count, offset)
+            got = unsafe pread(descriptor ?? -1, &chunk, count, off_t(offset))
         } while got < 0 && errno == EINTR
-        guard got > 0 else { throw Self.fault(path, got == 0 ? "it has become shorter" : Self.lastError) }
+        guard got > 0 else { throw Self.fault(path, got == 0 ? "it has become shorter" : errnoText) }
         chunk.removeLast(count - got)
         return chunk
     }
@@ -106,21 +100,19 @@ final class SegmentReader: @unchecked Sendable {
     private func openFile(_ path: String) throws(FetchError) -> Int {
         guard !path.utf8.contains(0) else { throw Self.fault(path, "its name contains a NUL") }
         // Without O_NONBLOCK, opening a FIFO would wait for its writer.
-        let opened = unsafe Glibc.open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
-        guard opened >= 0 else { throw Self.fault(path, Self.lastError) }
+        let opened = unsafe open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
+        guard opened >= 0 else { throw Self.fault(path, errnoText) }
         descriptor = opened
         var facts = stat()
         guard unsafe fstat(opened, &facts) == 0, facts.st_mode & S_IFMT == S_IFREG else {
             throw Self.fault(path, "it is not a regular file")
         }
-        return facts.st_size
+        return Int(facts.st_size)
     }
 
     private func closeFile() {
         if let descriptor = descriptor.take() { close(descriptor) }
     }
-
-    private static var lastError: String { unsafe String(cString: strerror(errno)) }
 
     private static func fault(_ path: String, _ reason: String) -> FetchError {
         .final(.config, "FILE", "the file \(path.debugDescription) cannot be sent: \(reason)")
