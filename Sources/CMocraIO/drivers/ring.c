@@ -15,6 +15,20 @@
 #include "../support/mocra_assert.h"
 #include "driver_base.h"
 
+// liburing has no version macro before 2.4. This flag came with 2.3, as did the newest calls that are used
+// here.
+#ifndef IORING_SETUP_DEFER_TASKRUN
+
+int mocra_ring_create(const char *disabled, uint32_t buffers, mocra_driver **out, char *reason, size_t size) {
+    (void)disabled;
+    (void)buffers;
+    (void)out;
+    snprintf(reason, size, "mocra was built with a liburing older than 2.3");
+    return -ENOSYS;
+}
+
+#else
+
 #define SUBMISSION_ENTRIES 1024u
 #define COMPLETION_ENTRIES 8192u
 #define BUFFER_GROUP 1
@@ -455,3 +469,5 @@ int mocra_ring_create(const char *disabled, uint32_t buffers, mocra_driver **out
     *out = &ring->base;
     return 0;
 }
+
+#endif
