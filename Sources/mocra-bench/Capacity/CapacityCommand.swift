@@ -7,9 +7,10 @@ struct CapacityCommand: Benchmark {
         commandName: "capacity",
         abstract: "Measure what this machine can crawl, in under three minutes.",
         discussion: """
-            Runs persistent crawls of a built-in origin that write titles, WARC and Markdown, with one core \
-            for each loop. Prints committed pages/s, CPU, memory, bandwidth and disk use, names the limit, \
-            and estimates a job. Needs no root and no program other than mocra.
+            Runs persistent crawls of a built-in origin that write titles, WARC, Markdown, and both, and \
+            refreshes unchanged pages, with one core for each loop. Prints committed pages/s, CPU, memory, \
+            bandwidth and disk use, names the limit, and estimates a job. Needs no root and no program \
+            other than mocra.
 
             Examples:
               mocra-bench
@@ -18,8 +19,8 @@ struct CapacityCommand: Benchmark {
               mocra-bench --origin origin.example.org:8080
             """)
 
-    /// The total time of a default run's warm-ups and windows, without starting the crawlers.
-    private static let budgetSeconds: Double = 140
+    /// The total time of a default run's warm-ups and windows, without starts and first passes.
+    private static let budgetSeconds: Double = 125
 
     @Option(help: ArgumentHelp("Estimate a job of this many pages.", valueName: "count"))
     var pages: Int = 10_000_000
@@ -37,7 +38,7 @@ struct CapacityCommand: Benchmark {
             "Number of loops and cores. Repeatable (default: one, half of the cores, and all).",
             valueName: "count"))
     var loops: [Int] = []
-    @Option(help: "Length of each window, after its warm-up (default: 4 to 10).")
+    @Option(help: "Length of each window, after its warm-up (default: 3 to 10).")
     var seconds: Double?
     @Option(help: "Number of interleaved rounds.")
     var rounds: Int = 3
@@ -55,13 +56,15 @@ struct CapacityCommand: Benchmark {
     var printsResult: Bool { json }
 
     private var program: String { CrawlBenchOptions.absolute(mocra ?? ProcessFacts.programs + "/mocra") }
-    private var workloads: [CapacityTurn.Workload] {
-        only.isEmpty ? CapacityTurn.Workload.allCases : only.distinct
-    }
-
-    private var loopCounts: [Int] {
-        let cores = ProcessorCount.available
-        return (loops.isEmpty ? [1, max(1, cores / 2), cores] : loops).distinct.sorted()
+    private var plannedRows: [CapacityRow] {
+        let cores: Int = ProcessorCount.available
+        let counts: [Int] = (loops.isEmpty ? [1, max(1, cores / 2), cores] : loops).distinct.sorted()
+        let isDefault: Bool = only.isEmpty && loops.isEmpty
+        return (only.isEmpty ? CapacityTurn.Workload.allCases : only.distinct).flatMap { workload in
+            (isDefault && !workload.showsScaling ? [cores] : counts).map {
+                CapacityRow(workload: workload, loops: $0)
+            }
+        }
     }
 
     func validate() throws {
@@ -105,8 +108,8 @@ struct CapacityCommand: Benchmark {
         -> Measurements
     {
         let status = try await origin.status()
-        let turns = workloads.count * loopCounts.count * rounds
-        let window = seconds ?? min(10, max(4, (Self.budgetSeconds / Double(turns) * 0.8).rounded(.down)))
+        let turns = plannedRows.count * rounds
+        let window = seconds ?? min(10, max(3, (Self.budgetSeconds / Double(turns) * 0.8).rounded(.down)))
         let bench = CapacityBench(
             program: program, disk: MeasuredDisk(directory), origin: origin,
             dnsPort: dnsPort, warmupSeconds: window / 4, seconds: window)
@@ -115,7 +118,7 @@ struct CapacityCommand: Benchmark {
             "\(machine): \(Display.count(turns, "crawl")) of \(Display.number(window)) s, with warm-ups"
         )
         let report = CapacityReport(
-            rows: try await bench.run(workloads, loops: loopCounts, rounds: rounds), origin: status,
+            rows: try await bench.run(plannedRows, rounds: rounds), origin: status,
             isOriginLocal: origin.isLocal, jobPages: pages, growth: growth)
         let remarks = [report.assumptions] + report.stateAssumptions + bench.disk.remarks
         if !json {
@@ -125,7 +128,7 @@ struct CapacityCommand: Benchmark {
         }
         return Measurements(
             series: report.rows.map(\.series), notes: report.limits + report.estimates + remarks,
-            wasCrowded: report.rows.contains { $0.limit == .otherPrograms }, pagesVersion: status.pagesVersion
+            wasCrowded: report.rows.contains(where: \.isDisturbed), pagesVersion: status.pagesVersion
         )
     }
 }

@@ -22,6 +22,9 @@ struct CapacityRow {
             ?? .unknown
     }
 
+    /// Whether other programs slowed so many rounds that they affect the median.
+    var isDisturbed: Bool { 2 * outcomes.count { $0.limit == .otherPrograms } >= outcomes.count }
+
     func figures(_ metric: CrawlMetric) -> RoundFigures {
         RoundFigures(outcomes.compactMap { $0.sample.figures[metric] })
     }
@@ -44,7 +47,10 @@ struct CapacityReport {
     var table: [String] {
         let header = ["Workload", "Loops", "Pages/s"] + Self.columns.map(\.title) + ["Limit"]
         let lines = rows.map { row -> [String] in
-            let cells = Self.columns.map { Display.number(row.figures($0.metric).median) }
+            let cells: [String] = Self.columns.map { column in
+                let isMeasured: Bool = row.outcomes.contains { $0.sample.figures[column.metric] != nil }
+                return isMeasured ? Display.number(row.figures(column.metric).median) : "-"
+            }
             let rate = Display.spread(row.figures(.pagesPerSecond))
             return [row.workload.title, "\(row.loops)", rate] + cells + [row.limit.name]
         }
@@ -59,14 +65,16 @@ struct CapacityReport {
         }
     }
 
-    /// One line for each workload, at its fastest number of loops.
+    /// One line for each workload, at its fastest number of loops that was not disturbed.
     var estimates: [String] {
         let pages = Double(jobPages)
         let addedSeconds = (growth?.addedCPUUsPerPage(jobPages: jobPages) ?? 0) / 1e6
-        return rows.map(\.workload).distinct.compactMap { workload in
-            let best = rows.filter { $0.workload == workload }
+        return rows.map(\.workload).distinct.map { workload in
+            let best = rows.filter { $0.workload == workload && !$0.isDisturbed }
                 .max { $0.figures(.pagesPerSecond).median < $1.figures(.pagesPerSecond).median }
-            guard let best else { return nil }
+            guard let best else {
+                return "\(workload.title): no estimate, since other programs used the cores."
+            }
             let rate = 1 / (1 / best.figures(.pagesPerSecond).median + addedSeconds / Double(best.loops))
             return "\(best.name): \(Display.count(jobPages, "page")) take \(Self.duration(pages / rate)),"
                 + " download \(Self.size(kibibytes: pages * best.figures(.wireKiBPerPage).median)) and write"

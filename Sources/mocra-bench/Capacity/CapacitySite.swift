@@ -17,8 +17,14 @@ struct OriginStatus: Codable {
     var bytes: Int
 }
 
-/// Serves `OriginPages` in turn at any path, and reports its totals.
+/// Serves `OriginPages` in turn at any path but the stable ones, and reports its totals.
 final class CapacitySite: OriginSite {
+    /// Each path of this prefix and a number has a page that never changes, with a validator.
+    static let stablePath: String = "/stable/"
+    static let notModified: [UInt8] = Array("HTTP/1.1 304 Not Modified\r\n\(validator)\r\n".utf8)
+    private static let validator: String = "ETag: \"1\"\r\n"
+    private static let stableRequest: String = "GET " + stablePath
+
     private let pageKiB: Int
     private let archivedPages: Int?
     private let pages: OriginPages
@@ -44,21 +50,28 @@ final class CapacitySite: OriginSite {
                 OriginPages.response(Array($0.utf8), type: "application/json")
             }
         }
-        let serial = pageCount.add(1, ordering: .relaxed).oldValue
-        let response = pages.response(
-            serial: serial, acceptsGzip: unsafe Self.accepts("gzip", head: head),
-            acceptsBrotli: unsafe Self.accepts("br", head: head))
+        let prefixBytes: Int = Self.stableRequest.utf8.count
+        let isStable: Bool = unsafe strncmp(head, Self.stableRequest, prefixBytes) == 0
+        if isStable, unsafe Self.has("\"1\"", in: "\nif-none-match:", head: head) { return Self.notModified }
+        let turn: Int = pageCount.add(1, ordering: .relaxed).oldValue
+        var response: [UInt8] = pages.response(
+            serial: isStable ? max(0, unsafe strtol(head + prefixBytes, nil, 10)) : turn,
+            acceptsGzip: unsafe Self.has("gzip", in: "\naccept-encoding:", head: head),
+            acceptsBrotli: unsafe Self.has("br", in: "\naccept-encoding:", head: head))
+        if isStable, let statusEnd = response.firstIndex(of: UInt8(ascii: "\n")) {
+            response.insert(contentsOf: Self.validator.utf8, at: statusEnd + 1)
+        }
         byteCount.add(response.count, ordering: .relaxed)
         return response
     }
 
-    private static func accepts(_ coding: String, head: UnsafePointer<CChar>) -> Bool {
-        let name = "\naccept-encoding:"
+    /// Whether the header that begins with `name` contains `text`.
+    private static func has(_ text: String, in name: String, head: UnsafePointer<CChar>) -> Bool {
         var line = unsafe strstr(head, "\n")
         while let start = unsafe line, unsafe strncasecmp(start, name, name.utf8.count) != 0 {
             unsafe line = strstr(start + 1, "\n")
         }
-        guard let field = unsafe line, let found = unsafe strstr(field, coding) else { return false }
+        guard let field = unsafe line, let found = unsafe strstr(field, text) else { return false }
         return unsafe field.distance(to: found) < Int(strcspn(field, "\r"))
     }
 }

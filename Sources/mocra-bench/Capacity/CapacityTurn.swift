@@ -3,15 +3,20 @@ internal import FoundationEssentials
 /// One persistent crawl of the origin, measured over a window that starts after a warm-up.
 struct CapacityTurn {
     enum Workload: String, CaseIterable {
-        case titles, warc, markdown
+        case titles, warc, markdown, archive, refresh
 
         var title: String {
             switch self {
             case .titles: "Titles"
             case .warc: "WARC"
             case .markdown: "Markdown"
+            case .archive: "Markdown and WARC"
+            case .refresh: "Refresh"
             }
         }
+
+        /// Whether a default run also measures it with fewer loops than cores. There is no time to for all.
+        var showsScaling: Bool { self != .archive && self != .refresh }
     }
 
     struct Outcome {
@@ -21,13 +26,11 @@ struct CapacityTurn {
 
     /// Totals at one moment.
     private struct Counters {
-        var time: ContinuousClock.Instant = .now
         var pages: Int
         var cpuSeconds: Double
         var outputBytes: Double
         var writtenBytes: Double?
-        var cores: CoreSet.Times
-        var origin: OriginStatus
+        var load: CapacityBench.Load
     }
 
     /// A crawl reads the link texts of its first 1,000 pages, so these cost more than later ones.
@@ -64,13 +67,12 @@ struct CapacityTurn {
             }
         }
         func counters() async throws -> Counters {
-            let origin = try await setup.origin.status()
+            let load: CapacityBench.Load = try await setup.load(of: cores)
             sampler.poll()
             let written = TemporaryFolder.read("/proc/\(crawler.pid)/io").number(after: "\nwrite_bytes: ")
             return Counters(
                 pages: sampler.pages, cpuSeconds: MeasuredProcess.cpuSeconds(of: crawler.pid),
-                outputBytes: Self.outputBytes(in: folder), writtenBytes: written, cores: cores.times,
-                origin: origin)
+                outputBytes: Self.outputBytes(in: folder), writtenBytes: written, load: load)
         }
 
         try await observe(seconds: 60) { sampler.pages > 0 }
@@ -93,52 +95,32 @@ struct CapacityTurn {
     }
 
     private func command(in folder: String) throws -> [String] {
-        // Loops divide the hosts among themselves, so each needs enough of them.
-        let seeds = (0..<min(1_024, 32 * loops)).map { "http://site\($0).test:\(setup.origin.port)/\n" }
-        try TemporaryFolder.write(seeds.joined(), to: folder + "/seeds.txt")
-        let settings = [
-            "download_config.dns_servers=127.0.0.1:\(setup.dnsPort)", "node.parser_threads=\(loops)",
-            // All hosts share one address and repeat a few pages endlessly, so lift both safeguards.
-            "politeness.per_address_concurrency=100000", "frontier.trap_guard=false",
-        ]
-        let extra: [String] =
+        let warc: [String] = ["-o", folder + "/pages.warc.gz"]
+        let markdown: [String] = ["--content", "markdown"]
+        let flags: [String] =
             switch workload {
-            case .titles: []
-            case .warc: ["-o", folder + "/pages.warc.gz"]
-            case .markdown: ["--content", "markdown"]
+            case .titles, .refresh: []
+            case .warc: warc
+            case .markdown: markdown
+            case .archive: markdown + warc
             }
-        return [
-            setup.program, "crawl", "--from", folder + "/seeds.txt", "--state", folder + "/state", "-o",
-            folder + "/items.jsonl", "--loops", "\(loops)", "--delay", "0", "--concurrency", "2",
-            "--allow-private", "--disk-reserve", "0", "--quiet",
-            // The crawler ends by itself if this process is killed.
-            "--max-time", "\(Int(setup.warmupSeconds + 2 * setup.seconds) + 130)",
-        ] + extra + settings.flatMap { ["--set", $0] }
+        return try setup.command(
+            in: folder, loops: loops, seeds: setup.sites(loops: loops).map { $0 + "/" }, flags: flags)
     }
 
     private func outcome(from before: Counters, to after: Counters, _ threads: ThreadActivity) -> Outcome {
-        let seconds = (after.time - before.time) / .seconds(1)
-        let pages = Double(after.pages - before.pages)
-        let cpuSeconds = after.cpuSeconds - before.cpuSeconds
-        let originCores = (after.origin.cpuSeconds - before.origin.cpuSeconds) / seconds
-        // Fetches run ahead of commits, so the origin's totals give only the size of a response.
-        let responseBytes = Double(after.origin.bytes) / Double(max(1, after.origin.pages))
-        var sample = CrawlSample(figures: [
-            .pagesPerSecond: pages / seconds, .cpuUsPerPage: cpuSeconds * 1e6 / pages,
-            .cpuCores: cpuSeconds / seconds, .networkMbit: responseBytes * 8e-6 * pages / seconds,
-            .wireKiBPerPage: responseBytes / 1_024,
-            .outputKiBPerPage: after.outputBytes / 1_024 / Double(after.pages),
-            .originBusy: originCores / Double(max(1, after.origin.cores)),
-        ])
-        if let first = before.writtenBytes, let last = after.writtenBytes {
-            sample.figures[.diskMiBPerSecond] = (last - first) / Double(1 << 20) / seconds
-        }
-        let evidence = Bottleneck.Evidence(
-            cores: Double(loops), crawler: cpuSeconds / seconds, origin: originCores,
-            originCores: Double(after.origin.cores), isOriginLocal: setup.origin.isLocal,
-            idleShare: (after.cores.idle - before.cores.idle) / (after.cores.total - before.cores.total),
+        let seconds: Double = (after.load.time - before.load.time) / .seconds(1)
+        let use = CapacityBench.Use(
+            pages: Double(after.pages - before.pages), cpuSeconds: after.cpuSeconds - before.cpuSeconds,
+            // Fetches run ahead of commits, so the origin's totals give only the size of a response.
+            responseBytes: Double(after.load.origin.bytes) / Double(max(1, after.load.origin.pages)),
             busiestThread: threads.busiest(over: seconds), diskWaitShare: threads.diskWaitShare)
-        return Outcome(sample: sample, limit: Bottleneck(evidence))
+        var outcome: Outcome = setup.outcome(of: use, loops: loops, from: before.load, to: after.load)
+        outcome.sample.figures[.outputKiBPerPage] = after.outputBytes / 1_024 / Double(after.pages)
+        if let first = before.writtenBytes, let last = after.writtenBytes {
+            outcome.sample.figures[.diskMiBPerSecond] = (last - first) / Double(1 << 20) / seconds
+        }
+        return outcome
     }
 
     private static func outputBytes(in folder: String) -> Double {

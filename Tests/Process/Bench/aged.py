@@ -9,7 +9,7 @@ import sys
 
 import pytest
 from Bench.results import HEADLINE, Page, measure, write
-from Bench.support import Lab, bench, measures, program, saved, wait_until
+from Bench.support import Lab, bench, measures, program, saturated_origin, saved, wait_until
 
 SHORT = ("aged", "--sample-pages", 20, "--directory", ".")
 
@@ -132,7 +132,8 @@ def test_the_report_plots_cost_over_a_logarithmic_axis_of_sizes(lab: Lab) -> Non
 )
 def test_an_estimate_adds_the_mean_cost_of_growth(lab: Lab, pages: int, added_us: int, state: str) -> None:
     costs = write_costs(lab, {1e6: 500, 3e6: 80_500})
-    options = ("--only", "titles", "--loops", 1, "--rounds", 1, "--seconds", 0.1, "--page-kib", 16, "--json")
+    options = ("--only", "titles", "--loops", 1, "--rounds", 1, "--seconds", 0.1, "--json")
+    options += ("--origin", saturated_origin(lab, 200))
     result = json.loads(bench(lab, *options, "--directory", ".", "--pages", pages, "--aged", costs).stdout)
     notes = " ".join(result["notes"])
     assert f"take {state} of state. The estimates include {added_us:,} µs" in notes

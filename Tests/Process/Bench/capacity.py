@@ -7,10 +7,9 @@ import os
 import re
 import signal
 import subprocess
-import time
 
-from Bench.support import Lab, bench, free_port, measures, program, saved, wait_until
-from serving import Reply, Request
+import pytest
+from Bench.support import Lab, bench, free_port, measures, program, saturated_origin, saved, wait_until
 
 SHORT = ("--loops", 1, "--rounds", 1, "--directory", ".")
 
@@ -30,18 +29,6 @@ def get(url: str, path: str, **headers: str) -> bytes:
     return connection.getresponse().read()
 
 
-def saturated_origin(lab: Lab, status: int) -> str:
-    """A stand-in for an origin that reports its only core as more than fully used."""
-
-    def respond(request: Request) -> Reply:
-        if request.path.endswith("/"):
-            return Reply("<a href=0/>0</a><a href=1/>1</a>", "text/html", status)
-        totals = {"cpu_seconds": 4 * time.monotonic(), "cores": 1, "page_kib": 1, "pages": 1, "bytes": 1024}
-        return Reply(json.dumps(totals), "text/html")
-
-    return f"127.0.0.1:{lab.serve(respond).port}"
-
-
 def test_default_command_needs_no_other_program_and_ignores_settings(lab: Lab) -> None:
     environment = {
         "PATH": "/nonexistent",
@@ -50,21 +37,21 @@ def test_default_command_needs_no_other_program_and_ignores_settings(lab: Lab) -
     }
     options = ("--seconds", 1, "--page-kib", 16, "--pages", 2**20, "--save", "a.json")
     done = bench(lab, *SHORT, *options, env=environment)
-    assert re.findall(r"^\[(\d)/3\] (\w+)", done.stderr, re.M) == [
-        ("1", "Titles"),
-        ("2", "WARC"),
-        ("3", "Markdown"),
-    ]
+    names = ["Titles", "WARC", "Markdown", "Markdown and WARC", "Refresh"]
+    assert re.findall(r"^\[\d/5\] ([\w ]+),", done.stderr, re.M) == names
+    for name in names:
+        is_disturbed = re.search(rf"^{name}  .*other programs$", done.stdout, re.M)
+        assert (f"\n{name}: no estimate" if is_disturbed else f"\n{name}, 1 loop: 1,048,576") in done.stdout
     assert "Limit: " in done.stdout
     assert "The estimates assume an empty store" in done.stdout
     assert [path.name for path in lab.directory.iterdir()] == ["a.json"]
     result = saved(lab, "a.json")
     assert result["versions"]["mocra"] in lab.mocra("--version").stdout
     assert result["versions"]["pages"] == "2"
-    titles, warc, markdown = (
-        {name: each["rounds"][0] for name, each in measures(result, index).items()} for index in range(3)
+    titles, warc, markdown, both, refresh = (
+        {name: each["rounds"][0] for name, each in measures(result, index).items()} for index in range(5)
     )
-    for index, figures in enumerate((titles, warc, markdown)):
+    for index, figures in enumerate((titles, warc, markdown, both)):
         assert figures["pages_per_second"] > 0 and figures["peak_mib"] > 1
         assert 1 < figures["wire_kib_per_page"] < 8, "the pages were not compressed"
         assert measures(result, index)["pages_per_second"]["samples"][0]
@@ -73,13 +60,8 @@ def test_default_command_needs_no_other_program_and_ignores_settings(lab: Lab) -
         titles["output_kib_per_page"] < 1 < min(warc["output_kib_per_page"], markdown["output_kib_per_page"])
     )
     assert warc["output_kib_per_page"] > warc["wire_kib_per_page"] / 2, "the archive skipped equal bodies"
-    # 2²⁰ pages of N KiB are N GiB.
-    estimate = re.search(
-        r"Titles, 1 loop: 1,048,576 pages take ([\d.]+) (\w+), download ([\d.]+) GiB", done.stdout
-    )
-    seconds = float(estimate[1]) * {"seconds": 1, "minutes": 60, "hours": 3600, "days": 86400}[estimate[2]]
-    assert abs(seconds * titles["pages_per_second"] / 2**20 - 1) < 0.01
-    assert abs(float(estimate[3]) - titles["wire_kib_per_page"]) < 0.01
+    assert both["output_kib_per_page"] > max(warc["output_kib_per_page"], markdown["output_kib_per_page"])
+    assert refresh["pages_per_second"] > 0 and refresh["wire_kib_per_page"] < titles["wire_kib_per_page"] / 4
 
 
 def test_origin_serves_another_process(lab: Lab) -> None:
@@ -124,8 +106,28 @@ def test_the_pages_of_an_archive_make_an_endless_site(lab: Lab) -> None:
 
 
 def test_a_saturated_origin_is_named_as_the_limit(lab: Lab) -> None:
-    done = bench(lab, *SHORT, "--only", "titles", "--seconds", 1, "--origin", saturated_origin(lab, 200))
+    options = ("--only", "titles", "--seconds", 1, "--pages", 2**20, "--save", "a.json")
+    done = bench(lab, *SHORT, *options, "--origin", saturated_origin(lab, 200))
     assert "Limit: origin. The origin's CPU was saturated" in done.stdout, done.stdout
+    titles = {name: each["rounds"][0] for name, each in measures(saved(lab, "a.json")).items()}
+    # 2²⁰ pages of N KiB are N GiB.
+    estimate = re.search(
+        r"Titles, 1 loop: 1,048,576 pages take ([\d.]+) (\w+), download ([\d.]+) GiB", done.stdout
+    )
+    seconds = float(estimate[1]) * {"seconds": 1, "minutes": 60, "hours": 3600, "days": 86400}[estimate[2]]
+    assert abs(seconds * titles["pages_per_second"] / 2**20 - 1) < 0.01
+    assert abs(float(estimate[3]) - titles["wire_kib_per_page"]) < 0.01
+
+
+@pytest.mark.variants
+def test_a_row_that_other_programs_disturbed_gives_no_estimate(lab: Lab) -> None:
+    for _ in range(3):
+        busy = lab.enter_context(subprocess.Popen(["sh", "-c", "while :; do :; done"]))
+        lab.callback(busy.kill)
+        os.sched_setaffinity(busy.pid, {max(os.sched_getaffinity(0))})
+    done = bench(lab, *SHORT, "--only", "titles", "--seconds", 1, "--page-kib", 16)
+    assert "Titles: no estimate, since other programs used the cores." in done.stdout, done.stdout
+    assert "pages take" not in done.stdout
 
 
 def test_failures_give_no_figures(lab: Lab) -> None:

@@ -2,10 +2,12 @@
 
 import json
 import subprocess
+import time
 from pathlib import Path
 from typing import Any
 
 from harness import Lab, Skip, free_port, wait_until
+from serving import Reply, Request
 
 __all__ = ["Lab", "Skip", "free_port", "wait_until"]
 
@@ -30,3 +32,18 @@ def saved(lab: Lab, name: str) -> Json:
 
 def measures(result: Json, series: int = 0) -> dict[str, Json]:
     return {measure["name"]: measure for measure in result["series"][series]["measures"]}
+
+
+def saturated_origin(lab: Lab, status: int) -> str:
+    """A stand-in for an origin that reports its only core as more than fully used.
+
+    A run against it names the origin as its limit, and so gives an estimate also on a busy machine.
+    """
+
+    def respond(request: Request) -> Reply:
+        if request.path.endswith("/"):
+            return Reply("<a href=0/>0</a><a href=1/>1</a>", "text/html", status)
+        totals = {"cpu_seconds": 4 * time.monotonic(), "cores": 1, "page_kib": 1, "pages": 1, "bytes": 1024}
+        return Reply(json.dumps(totals), "text/html")
+
+    return f"127.0.0.1:{lab.serve(respond).port}"
