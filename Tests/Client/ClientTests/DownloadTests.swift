@@ -57,7 +57,7 @@ struct DownloadTests {
             #expect(error?.status == status)
         }
         let call = Task { try await client.download(origin.url("/stall"), to: path) }
-        #expect(try await eventually { origin.requests.count == 5 })
+        #expect(try await eventually { origin.requests.last?.target == "/stall" })
         call.cancel()
         #expect(try await failure { try await call.value }.kind == .cancelled)
         #expect(try names() == ["file"])
