@@ -47,6 +47,29 @@ class Pagination(Case):
         self.check(self.scrape(site, LIST + 'paginate = { page = "page" }'), "text", ALL)
         self.assertNotIn("/?page=1", [request.target for request in site.seen])
 
+    def test_next_link_among_the_other_links_of_a_pager(self):
+        def pager(number, numbered):
+            links = [(number - 1, "previous")] * (number > 1) + [(n, n) for n in range(1, 5) if numbered]
+            return links + [(number + 1, "next")] * (number < 4)
+
+        for start, numbered, url in [
+            ("/", False, lambda number: f"?page={number}"),
+            ("/", True, lambda number: f"?page={number}"),
+            ("/?page=1", True, lambda number: f"?page={number}"),
+            ("/?page=9", True, lambda number: f"?page={10 - number}"),
+        ]:
+            with self.subTest(start=start, numbered=numbered):
+                numbers = {"/" + url(number): number for number in range(1, 5)}
+
+                def answer(request, numbers=numbers, numbered=numbered, url=url):
+                    number = numbers.get(request.target, 1)
+                    links = (f'<a href="{url(to)}">{label}</a>' for to, label in pager(number, numbered))
+                    return page(rows(part(number - 1)) + "".join(links))
+
+                site = self.site(answer)
+                self.check(self.scrape(site, LIST + 'paginate = { css = "a" }', start=start), "text", ALL)
+                self.assertEqual(len(site.seen), 4)
+
     def test_link_to_page_zero_before_the_first(self):
         link = '<a href="?page=0">previous</a><a href="?page=1">1</a><a href="?page={}">next</a>'
         site = self.site(lambda request: linked(request, link=link))

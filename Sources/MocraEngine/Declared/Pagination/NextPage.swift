@@ -58,13 +58,14 @@ struct NextPage {
         func canonical(_ url: WebURL) -> WebURL { isRendered ? url.canonicalView : url.canonicalized() }
         let (pageURL, pageRoute) = (page.url.canonicalized(), page.url.route)
         // A link to "#" is a placeholder for a script.
-        let urls = selection.urls.filter {
+        let links = PagerLinks(selection) {
             $0.canonicalized() != pageURL || isRendered && $0.route != nil && $0.route != pageRoute
         }
-        // The selector may match the link to the previous page as well.
-        let previous = number > 1 ? page.parent : nil
-        if let url = urls.first(where: { canonical($0) != previous }) ?? urls.first {
-            return Found(request: try link(to: url, on: page.url), isMatched: true)
+        if !links.isEmpty {
+            let url = links.next(
+                after: canonical(page.url), number: number, previous: number > 1 ? page.parent : nil,
+                canonical: canonical)
+            return Found(request: try url.map { try link(to: $0, on: page.url) }, isMatched: true)
         }
         guard let control = Self.enabled(in: selection).first else {
             return Found(isMatched: !selection.isEmpty)
