@@ -66,8 +66,18 @@ final class DeclaredField: Sendable {
         readsPage = if case .template = source { false } else { true }
     }
 
-    /// The values of one page's page-level fields, by name.
-    typealias PageValues = [String: DeclaredValue?]
+    /// What the fields of one page share between its items.
+    struct PageState {
+        /// The parts that are its items.
+        let parts: [DeclaredPart]
+        var problems = FieldProblems()
+        /// The values of page-level fields, by name.
+        fileprivate var values: [String: DeclaredValue?] = [:]
+        /// The decimal marks that a field's values show, by its name and their language.
+        fileprivate var marks: [String: [String?: Set<Character>]] = [:]
+
+        init(parts: [DeclaredPart]) { self.parts = parts }
+    }
 
     /// A value before conversion, with the match that it came from, if any.
     private struct Found {
@@ -90,33 +100,43 @@ final class DeclaredField: Sendable {
     ///
     /// Errors: `DeclaredError` if a template needs a field that the input lacks.
     func value(
-        in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput,
-        _ problems: inout FieldProblems, _ pageValues: inout PageValues
+        in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput, _ state: inout PageState
     ) throws(DeclaredError) -> DeclaredValue? {
-        guard isPageLevel else { return try value(in: part, of: page, input, &problems) }
-        if let known = pageValues[name] { return known }
-        let value: DeclaredValue? = try value(in: .page, of: page, input, &problems)
-        pageValues[name] = .some(value)
+        guard isPageLevel else { return try extract(from: part, of: page, input, &state) }
+        if let known = state.values[name] { return known }
+        let value: DeclaredValue? = try extract(from: .page, of: page, input, &state)
+        state.values[name] = .some(value)
         return value
     }
 
-    private func value(
-        in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput,
-        _ problems: inout FieldProblems
+    private func extract(
+        from part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput, _ state: inout PageState
     ) throws(DeclaredError) -> DeclaredValue? {
         guard case .list = kind else {
             guard var found = try findFirst(in: part, of: page, input) else { return nil }
             if isNumeric { found.findSplitDigits(after: nil) }
-            return converted(&found, page, &problems)
+            return try converted(&found, page, input, &state)
         }
-        var found = try findAll(in: part, of: page, input)
+        let found = try findValues(in: part, of: page, input)
         var values: [DeclaredValue?] = []
-        for index in found.indices {
-            if isNumeric { found[index].findSplitDigits(after: index > 0 ? found[index - 1] : nil) }
-            var element: Found = found[index]
-            values.append(converted(&element, page, &problems))
-        }
+        for var element in found { values.append(try converted(&element, page, input, &state)) }
         return list(values, found)
+    }
+
+    /// The matches that give the field's value or its elements.
+    private func findValues(
+        in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput
+    ) throws(DeclaredError) -> [Found] {
+        var found: [Found] = []
+        if kind == .list {
+            found = try findAll(in: part, of: page, input)
+        } else if let first = try findFirst(in: part, of: page, input) {
+            found = [first]
+        }
+        for index in found.indices where isNumeric {
+            found[index].findSplitDigits(after: index > 0 ? found[index - 1] : nil)
+        }
+        return found
     }
 
     /// Builds a list's value, or nil if it counts as missing. Unless the list is compact, each match keeps
@@ -131,33 +151,48 @@ final class DeclaredField: Sendable {
         return .list(zip(values, blanks).map { $0 ?? ($1 && isText ? .text("") : .null) })
     }
 
-    private func converted(_ found: inout Found, _ page: borrowing Response, _ problems: inout FieldProblems)
-        -> DeclaredValue?
-    {
+    private func converted(
+        _ found: inout Found, _ page: borrowing Response, _ input: DeclaredInput, _ state: inout PageState
+    ) throws(DeclaredError) -> DeclaredValue? {
         guard narrow(&found, page) else { return nil }
         guard valueKind != nil else { return found.value }
-        var conversion = convert(found, locale, page)
-        if conversion.problem == .ambiguous || conversion.problem == .partialMatch, locale == nil,
-            let locale = Self.locale(of: found, page)
-        {
-            let decided = convert(found, locale, page)
-            if decided.problem == nil || conversion.problem == .ambiguous { conversion = decided }
-        }
+        let conversion = try convert(found, page, input, &state)
         // A list of links often includes mailto: and javascript: URLs, so its failures are not reported.
         if conversion.problem != nil, kind != .list || valueKind != .url {
             let context = found.match?.context
             let text =
                 "\(context?.before.suffix(12) ?? "")\(found.value.text)\(context?.after.prefix(12) ?? "")"
-            problems.record(conversion, of: self, text: text)
+            state.problems.record(conversion, of: self, text: text)
         }
         return conversion.value
     }
 
-    /// The locale of the page's language, if the value is from its visible text.
-    private static func locale(of found: Found, _ page: borrowing Response) -> ValueLocale? {
+    /// The tag of the value's language, which is empty if the page declares none. Nil unless the value is
+    /// from visible text.
+    private static func language(of found: Found, _ page: borrowing Response) -> String? {
         guard let origin = found.origin else { return nil }
         let header = page.headers("content-language")
-        return origin.language(fallback: header.count == 1 ? header[0] : nil).flatMap(ValueLocale.ofPage)
+        return origin.language(fallback: header.count == 1 ? header[0] : "")
+    }
+
+    /// The decimal marks that the field's unambiguous values show in one language. They are collected once,
+    /// and only for a page that has an ambiguous value.
+    private func marks(
+        in language: String?, of page: borrowing Response, _ input: DeclaredInput, _ state: inout PageState
+    ) throws(DeclaredError) -> Set<Character> {
+        if let known = state.marks[name] { return known[language] ?? [] }
+        var marks: [String?: Set<Character>] = [:]
+        for part in isPageLevel ? [.page] : state.parts {
+            for var found in try findValues(in: part, of: page, input) {
+                guard narrow(&found, page) else { continue }
+                let number = number(found, page)
+                guard number.problem == nil, let mark = number.decimalMark else { continue }
+                // The mark before split cents is not the page's.
+                if found.split == nil { marks[Self.language(of: found, page), default: []].insert(mark) }
+            }
+        }
+        state.marks[name] = marks
+        return marks[language] ?? []
     }
 
     private func findAll(
@@ -231,35 +266,51 @@ final class DeclaredField: Sendable {
         return !found.value.isBlank
     }
 
-    private func convert(_ found: Found, _ locale: ValueLocale?, _ page: borrowing Response) -> Conversion<
-        DeclaredValue
-    > {
+    private func convert(
+        _ found: Found, _ page: borrowing Response, _ input: DeclaredInput, _ state: inout PageState
+    ) throws(DeclaredError) -> Conversion<DeclaredValue> {
         let value = found.value
         switch valueKind {
         case nil, .list: return Conversion(value)
         case .string: return Conversion(.text(value.text))
-        case .int: return number(found, locale).flatMap { Self.integer($0).map(DeclaredValue.integer) }
-        case .float:
-            return number(found, locale).flatMap { Double($0) }.flatMap { $0.isFinite ? .number($0) : nil }
+        case .int, .float:
+            var reading = number(found, page)
+            if reading.dependsOnField {
+                let marks = try marks(in: Self.language(of: found, page), of: page, input, &state)
+                if !marks.isEmpty { reading = number(found, page, fieldMarks: marks) }
+            }
+            let digits = Conversion(reading.value, reading.problem)
+            if valueKind == .int { return digits.flatMap { Self.integer($0).map(DeclaredValue.integer) } }
+            return digits.flatMap { Double($0) }.flatMap { $0.isFinite ? .number($0) : nil }
         case .bool: return Conversion(Self.boolean(value.text))
         // Only http and https URLs resolve.
         case .url, .file: return Conversion(resolve(value.text, page).map { .text($0.href) })
         case .time:
+            var known = locale
+            if known == nil { known = Self.language(of: found, page).flatMap(ValueLocale.ofPage) }
             let time =
-                format.map { Conversion($0.read(value.text, locale: locale)) }
-                ?? DateReader(locale: locale).read(value.text)
+                format.map { Conversion($0.read(value.text, locale: known)) }
+                ?? DateReader(locale: known, isOfPage: locale == nil).read(value.text)
             return time.flatMap { .text($0.description) }
         }
     }
 
-    private func number(_ found: Found, _ locale: ValueLocale?) -> Conversion<String> {
-        guard case .text(var text) = found.value else { return Conversion(found.value.text) }
+    private func number(_ found: Found, _ page: borrowing Response, fieldMarks: Set<Character> = [])
+        -> NumberReading
+    {
+        guard case .text(var text) = found.value else { return NumberReading(found.value.text) }
         text.trim()
-        let reader = NumberReader(locale: locale, wantsInteger: valueKind == .int)
+        var reader = NumberReader(locale: locale, wantsInteger: valueKind == .int)
+        reader.fieldMarks = fieldMarks
+        if locale == nil, found.match != nil || !NumberReader.isPlain(text) {
+            let tag = Self.language(of: found, page)
+            reader.isVisible = tag != nil
+            reader.language = tag.flatMap(TextLanguage.init)
+        }
         let number = found.match.map { reader.read($0) } ?? reader.read(text)
         guard let value = number.value, found.split?.spoils(value, isFromText: found.isWholeText) == true
         else { return number }
-        return Conversion(nil, .splitDigits)
+        return NumberReading(nil, .splitDigits)
     }
 
     /// Parses an integer, which may also be written as 5.0 or 5e3.

@@ -241,15 +241,14 @@ struct DeclaredNode: Sendable {
         _ context: ParseContext
     ) throws -> [DeclaredItem] {
         let input = try input(of: page)
-        var problems = FieldProblems()
-        var pageValues: DeclaredField.PageValues = [:]
+        var state = DeclaredField.PageState(parts: parts)
         var items: [DeclaredItem] = []
         var missing: [String: Int] = [:]
         var left = 0
         var first: MissingRequiredFields?
         var matched = [Bool](repeating: false, count: fields.count)
         for part in parts {
-            switch try item(part, of: page, input, &problems, &pageValues, matched: &matched) {
+            switch try item(part, of: page, input, &state, matched: &matched) {
             case .success(let item):
                 try budget.spend(item.bytes)
                 if !item.isEmpty { items.append(item) }
@@ -272,10 +271,10 @@ struct DeclaredNode: Sendable {
                 node: key.name)
         }
         if items.isEmpty, var first {
-            first.explanations = problems.explanations(for: first.names)
+            first.explanations = state.problems.explanations(for: first.names)
             throw first
         }
-        for warning in problems.warnings(node: "\(context.module)/\(key.name)", url: page.url.href) {
+        for warning in state.problems.warnings(node: "\(context.module)/\(key.name)", url: page.url.href) {
             output.warn(warning)
         }
         output.skip(left, for: .incomplete)
@@ -284,7 +283,7 @@ struct DeclaredNode: Sendable {
 
     private func item(
         _ part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput,
-        _ problems: inout FieldProblems, _ pageValues: inout DeclaredField.PageValues, matched: inout [Bool]
+        _ state: inout DeclaredField.PageState, matched: inout [Bool]
     ) throws -> Result<DeclaredItem, MissingRequiredFields> {
         // An item without any field from the page is never considered empty.
         var item = DeclaredItem(fields: fields)
@@ -292,7 +291,7 @@ struct DeclaredNode: Sendable {
         item.isEmpty = fields.contains(where: \.readsPage)
         var missing: [String] = []
         for (index, field) in fields.enumerated() {
-            let found = try field.value(in: part, of: page, input, &problems, &pageValues)
+            let found = try field.value(in: part, of: page, input, &state)
             guard let found else {
                 if !field.readsPage { matched[index] = true }
                 if field.isRequired, field.fallback == nil { missing.append(field.name) }

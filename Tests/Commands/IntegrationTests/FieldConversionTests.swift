@@ -66,6 +66,7 @@ struct FieldConversionTests {
         ("type = 'int', match = '[0-9]+'", "$12.50 | 12\n£1,299 | 1299\n100,200 | 100 | partial_number"),
         ("type = 'float', match = '[0-9.]+'", "$1 299.5 | 1299.5\n1,299 EUR | null | ambiguous_value"),
         ("type = 'float', match = '[0-9.]+'", "-5.2 | 5.2 | partial_number\n$2.5M | 2.5 | partial_number"),
+        ("type = 'int', match = '[0-9]+'", "12 duizend | 12 | partial_number\n5 m | 5\n3 12 | 3"),
         ("type = 'int', match = '([0-9]+),'", "$1,299 | 1"),
         ("type = 'bool', default = false", "Yes | true\nperhaps | false | conversion_failed"),
         (

@@ -57,7 +57,8 @@ package struct DateFormat: Sendable {
         }
         var parts = DateParts()
         let name = match["month"] ?? "1"
-        guard parts.setTime(match), let year = DateParts.year(match["year"] ?? ""),
+        guard parts.setTime(match),
+            let year = DateParts.year(match["year"] ?? "", locale, isHistoric: Int(name) == nil),
             let month = Int(name) ?? DateParts.month(name, locale) ?? ValueLocale.commonMonths[name],
             let day = Int(match["day"] ?? "1"),
             let offset = parts.offsetMinutes ?? DateParts.zones[match["zone"] ?? "utc"]

@@ -3,7 +3,7 @@ struct DateParts {
     var year = 0
     var month = 1
     var day = 1
-    private var hour = 0
+    private(set) var hour = 0
     private var minute = 0
     private var second = 0
     private var millisecond = 0
@@ -31,10 +31,23 @@ struct DateParts {
         return englishMonths.firstIndex { word.count >= 3 && $0.hasPrefix(word) }.map { $0 + 1 }
     }
 
-    /// Two digits mean 1950 to 2049, as in RFC 2822.
-    static func year(_ digits: some StringProtocol) -> Int? {
+    /// Two digits mean 1950 to 2049, as in RFC 2822. Nil for what may be a year of another calendar.
+    ///
+    /// - Parameter isHistoric: Whether the date's form shows that a year such as 1402 is Gregorian.
+    static func year(_ digits: some StringProtocol, _ locale: ValueLocale?, isHistoric: Bool) -> Int? {
         guard let year = Int(digits), digits.count == 2 || digits.count == 4 else { return nil }
-        return digits.count == 4 ? year : year + (year < 50 ? 2_000 : 1_900)
+        if digits.count == 2 {
+            return locale?.hasOtherCalendar == true ? nil : year + (year < 50 ? 2_000 : 1_900)
+        }
+        switch year {
+        // Persian and Islamic years.
+        case 1_300..<1_500: return isHistoric ? year : nil
+        // Buddhist and Hebrew years.
+        case 2_400..<2_700, 5_600..<5_900: return nil
+        // Nepal's calendar is 57 years ahead.
+        case 2_050..<2_200: return locale?.language?.code == "ne" ? nil : year
+        default: return year
+        }
     }
 
     /// Reads the groups hour, minute, second, fraction, half and offset. False if they are out of range.

@@ -19,10 +19,10 @@ package struct DateReader {
             """#)
     private static let basicISO = TextPattern(literal: #"^(\d{4})(\d\d)(\d\d)t(\d\d)(\d\d)(\d\d.*)"#)
     /// Text that makes a date invalid because it would be misread: times in words, zones named after a place,
-    /// and years of other calendars (eras, Buddhist years).
+    /// and years of eras.
     private static let unsupported = TextPattern(
-        literal: #"\b(?:noon|midnight|(?:ist|[ecmp]t)(?=\)? \d+:))\b|晚上\s?12|中午\s?1[01]|夜"#
-            + #"|(?:北京|当地|美东|香港|台北|日本|現地)[时時]|昭和|平成|令和|民[國国]|(?<![\d.,])25\d\d(?!\d)"#)
+        literal: #"\b(?:noon|midnight|(?:ist|[ecmp]t)(?=\)? \d+:))\b|(?:晚上|凌晨)\s?12|中午\s?1[01]|夜"#
+            + #"|(?:北京|当地|美东|香港|台北|日本|現地)[时時]|昭和|平成|令和|民[國国]|(?<![a-z0-9])[hrs]\d\d?[./]\d\d?[./]"#)
     private static let numericDate = TextPattern(
         literal: #"[0-9]+(?:\s?([-/.])\s?[0-9]+\s?\1|\s?[年년]\s?[0-9]+\s?[月월])\s?[0-9]"#)
     /// Words that may follow the time. Any other may be a time zone, which must not be ignored.
@@ -31,9 +31,12 @@ package struct DateReader {
             + " wednesday thursday friday saturday sunday").split(separator: " ").map { String($0) })
 
     package var locale: ValueLocale?
+    /// Whether the locale is only the page's language, so that a date may also have another order.
+    package var isOfPage: Bool
 
-    package init(locale: ValueLocale? = nil) {
+    package init(locale: ValueLocale? = nil, isOfPage: Bool = false) {
         self.locale = locale
+        self.isOfPage = isOfPage
     }
 
     /// Lower case with ASCII digits and single spaces; nil if it is too long for a date.
@@ -45,20 +48,24 @@ package struct DateReader {
     package func read(_ original: String) -> Conversion<WallClockInstant> {
         let written = original.utf8.prefix(Self.bytesMax + 1).map(ASCII.lowercased)
         if written.count <= Self.bytesMax, let instant = CalendarDate.w3c(written.span) {
-            return Conversion(instant)
+            return Conversion(hasGregorianYear(iso: original, isASCII: true) ? instant : nil)
         }
         guard var text = Self.normalized(original) else { return Conversion(nil) }
         if let match = Self.basicISO.firstMatch(in: text) {
             text = zip(1...6, ["-", "-", "t", ":", ":", ""]).map { (match[$0] ?? "") + $1 }.joined()
         }
         let bytes = Array(text.utf8)
-        if let instant = CalendarDate.w3c(bytes.span) { return Conversion(instant) }
+        if let instant = CalendarDate.w3c(bytes.span) {
+            let isASCII = original.allSatisfy(\.isASCII)
+            return Conversion(hasGregorianYear(iso: text, isASCII: isASCII) ? instant : nil)
+        }
         if text.allSatisfy(\.isASCIIDigit) { return Conversion(Self.instant(digits: text)) }
         var parts = DateParts()
         if Self.unsupported.firstMatch(in: text) != nil { return Conversion(nil) }
         if let match = Self.time.firstMatch(in: text) {
             let after = match["after"] ?? ""
             guard parts.setTime(match), setZone(Self.words(after), &parts) else { return Conversion(nil) }
+            guard !leavesDayPeriod(match, hour: parts.hour) else { return Conversion(nil) }
             // A zone may also stand between the date and the time.
             let between = Self.words(String((match["before"] ?? "").drop { !$0.isASCIIDigit }))
             parts.offsetMinutes = parts.offsetMinutes ?? between.compactMap { DateParts.zones[$0] }.first
@@ -68,7 +75,8 @@ package struct DateReader {
         if numbers.count == 3, Self.numericDate.firstMatch(in: text) != nil { return numeric(numbers, parts) }
         guard (1...2).contains(numbers.count), let month = month(in: text) else { return Conversion(nil) }
         let isYearFirst = numbers[0].count == 4
-        guard isYearFirst || numbers.count == 2, let year = DateParts.year(numbers[isYearFirst ? 0 : 1]),
+        guard isYearFirst || numbers.count == 2,
+            let year = DateParts.year(numbers[isYearFirst ? 0 : 1], locale, isHistoric: true),
             let day = numbers.count == 1 ? 1 : Int(numbers[isYearFirst ? 1 : 0])
         else { return Conversion(nil) }
         // In "March 5-12" and "5 to 12 March" the second number is not a year.
@@ -83,6 +91,22 @@ package struct DateReader {
         parts.month = month
         parts.day = day
         return Conversion(parts.instant)
+    }
+
+    /// Persian and Arabic pages write their own years in the form of ISO 8601 too.
+    private func hasGregorianYear(iso text: String, isASCII: Bool) -> Bool {
+        let digits = text.drop { !$0.isASCIIDigit }.prefix(4)
+        return DateParts.year(digits, locale, isHistoric: isASCII && locale?.isRightToLeft != true) != nil
+    }
+
+    /// Whether the locale's AM or PM stands before the time, where the pattern did not read it.
+    private func leavesDayPeriod(_ time: TextMatch, hour: Int) -> Bool {
+        guard let locale, hour <= 12, time["half"] == nil, time["leadinghalf"] == nil else { return false }
+        let before = " " + (time["before"] ?? "")[...].trimmed
+        let isEnding = { (period: String) in
+            before.hasSuffix(period) && before.dropLast(period.count).last?.isCased != true
+        }
+        return (hour == 12 ? locale.dayPeriods.first : locale.dayPeriods.last).map(isEnding) ?? false
     }
 
     private static func words(_ text: String) -> [String] { text.split { !$0.isLetter }.map { String($0) } }
@@ -135,7 +159,8 @@ package struct DateReader {
                 case .monthFirst: (2, 0, 1)
                 case .yearFirst: (0, 1, 2)
                 }
-            guard let year = DateParts.year(numbers[yearAt]), let month = Int(numbers[monthAt]),
+            guard let year = DateParts.year(numbers[yearAt], locale, isHistoric: false),
+                let month = Int(numbers[monthAt]),
                 let day = Int(numbers[dayAt])
             else { return nil }
             var parts = time
@@ -144,12 +169,14 @@ package struct DateReader {
             parts.day = day
             return parts.instant
         }
-        if let order = locale?.dateOrder {
-            if let instant = instant(order) { return Conversion(instant) }
-            // 31.02.24 is an error, not a day in 2031.
-            if numbers.allSatisfy({ $0.count <= 2 }) { return Conversion(nil) }
+        let order = locale?.dateOrder
+        if let instant = order.flatMap(instant) { return Conversion(instant) }
+        var orders = ValueLocale.DateOrder.allCases
+        // 31.02.24 is an error, not a day in 2031.
+        if order != nil, numbers.allSatisfy({ $0.count <= 2 }) {
+            orders = isOfPage ? [.dayFirst, .monthFirst] : []
         }
-        let readings = Set(ValueLocale.DateOrder.allCases.compactMap(instant))
+        let readings = Set(orders.compactMap(instant))
         return readings.count > 1 ? Conversion(nil, .ambiguous) : Conversion(readings.first)
     }
 }

@@ -1,6 +1,20 @@
+/// A number in the notation that `Int` and `Double` parse, so that no digit is lost.
+package struct NumberReading {
+    package var value: String?
+    package var problem: ConversionProblem?
+    /// The decimal mark of the text's notation, if its digits alone show it.
+    package var decimalMark: Character?
+    /// Whether the text has one mark before three digits, which the field's other values may decide.
+    package var dependsOnField = false
+
+    /// A nil value is invalid.
+    package init(_ value: String?, _ problem: ConversionProblem? = nil) {
+        self.value = value
+        self.problem = problem ?? (value == nil ? .invalid : nil)
+    }
+}
+
 /// Reads a number as sites write it: `$1,299.00`, `1.234,56 €`, `CHF 1'299.–`, `(22 available)`.
-///
-/// Results are in the notation that `Int` and `Double` parse, so that no digit is lost here.
 package struct NumberReader {
     /// Digits with separators.
     private struct Numeral {
@@ -26,6 +40,12 @@ package struct NumberReader {
             }
         }
 
+        /// The decimal mark that a numeral with only one reading implies.
+        var decimalMark: Character? {
+            guard let mark = separators.last, ".,".contains(mark) else { return nil }
+            return fractional != nil ? mark : whole == nil ? nil : mark == "." ? "," : "."
+        }
+
         private static func joined(_ groups: ArraySlice<String>, _ separators: ArraySlice<Character>)
             -> String?
         {
@@ -41,93 +61,123 @@ package struct NumberReader {
     }
 
     private static let bytesMax = 512
-    private static let exponents = [
-        "k": 3, "thousand": 3, "tsd": 3, "tausend": 3, "тыс": 3, "tys": 3, "千": 3, "万": 4, "萬": 4, "만": 4,
-        "lakh": 5, "lakhs": 5, "million": 6, "millions": 6, "millionen": 6, "millones": 6, "mio": 6, "mln": 6,
-        "млн": 6, "crore": 7, "crores": 7, "亿": 8, "億": 8, "억": 8, "billion": 9, "bn": 9, "mrd": 9, "млрд": 9,
-    ]
-    /// Multipliers after an amount of money. Elsewhere they may be units: kelvin, metres, bytes.
-    private static let moneyExponents = ["k": 3, "m": 6, "b": 9]
-    /// Words that may multiply the number. A number before one is invalid, since it could be read too small.
-    private static let doubtfulWord = TextPattern(
-        literal:
-            "^(?:(?:[kmb]|mi|mn|mil|mila|md|mds|mld|cr|lacs?|bin|rb|ribu|jt|juta|tn|tr|tis|тис"
-            + "|mill|mia|[kmt](?:eur|usd|chf|sek|nok|dkk|gbp|kr)|مليون|مليار|ألف|लाख|करोड़"
-            + "|triệu|tỷ|nghìn)$|[mb]il(?:l?i[oaóö]|l[oó]|[hjy])|mille|trill|hundred|dozen|thousand"
-            + "|тысяч|милли[оа]|[百千万萬亿億兆천만억조])"
-    )
-    /// Prices that start with one of these never have a decimal comma followed by three digits.
-    private static let commaGroupingCurrencies: Set = [
-        "$", "US$", "A$", "C$", "£", "¥", "￥", "₹", "₩", "USD", "GBP", "JPY", "INR", "Rs", "Rs.",
-    ]
 
+    /// The locale that the module declares.
     package var locale: ValueLocale?
     package var wantsInteger: Bool
+    /// The language that the page declares for the text.
+    package var language: TextLanguage?
+    /// Whether readers see the text, unlike that of an attribute or of JSON.
+    package var isVisible = true
+    /// The decimal marks that the field's other values on the page show.
+    package var fieldMarks: Set<Character> = []
 
     package init(locale: ValueLocale? = nil, wantsInteger: Bool) {
         self.locale = locale
         self.wantsInteger = wantsInteger
     }
 
-    /// - Parameter context: The text before `text` on the page, if a pattern selected it.
-    package func read(_ text: String, after context: String = "") -> Conversion<String> {
-        let isPlain = Double(text) != nil
-        if isPlain, text.utf8.dropLast(3).last != UInt8(ascii: ".") || text.contains(where: \.isLetter) {
-            return Conversion(text)
+    /// Whether the text is a number as programs write it, with only one reading.
+    package static func isPlain(_ text: String) -> Bool {
+        Double(text) != nil
+            && (text.utf8.dropLast(3).last != UInt8(ascii: ".") || text.contains(where: \.isLetter))
+    }
+
+    /// - Parameter context: The text around `text` on the page, if a pattern selected it.
+    package func read(_ text: String, between context: (String, String) = ("", "")) -> NumberReading {
+        if Self.isPlain(text) {
+            var number = NumberReading(text)
+            if text.utf8.dropLast().contains(UInt8(ascii: ".")) { number.decimalMark = "." }
+            return number
         }
-        guard text.utf8.count <= Self.bytesMax else { return Conversion(nil) }
+        guard text.utf8.count <= Self.bytesMax else { return NumberReading(nil) }
         let characters = text.compactMap(\.simplified)
         let ranges = Self.numerals(in: characters)
-        guard ranges.count == 1, let range = ranges.first else { return Conversion(nil) }
+        guard ranges.count == 1, let range = ranges.first else { return NumberReading(nil) }
         let (before, after) = (
             String(characters[..<range.lowerBound]), String(characters[range.upperBound...])
         )
-        guard let sign = Self.sign(before, after), let exponent = Self.exponent(before, after) else {
-            return Conversion(nil)
+        guard let sign = Self.sign(before, after), let exponent = exponent(before, after) else {
+            return NumberReading(nil)
         }
         let numeral = Numeral(characters[range])
         // Accountants write a negative amount as (12.00); shops write counts and ratings as (12) and (4.5).
         if before.hasPrefix("("), after.hasSuffix(")"), numeral.whole == nil,
             numeral.groups.last?.count == 2 || numeral.groups.count > 2
         {
-            return Conversion(nil)
+            return NumberReading(nil)
         }
         let signed = { (digits: String) in sign + digits + (exponent == 0 ? "" : "e\(exponent)") }
         guard let whole = numeral.whole, let fractional = numeral.fractional else {
-            return Conversion((numeral.whole ?? numeral.fractional).map(signed))
+            var number = NumberReading((numeral.whole ?? numeral.fractional).map(signed))
+            // Scripts print 1.2k with a point, whatever the page's notation is.
+            if exponent == 0 { number.decimalMark = numeral.decimalMark }
+            return number
         }
         let mark = numeral.separators[0]
         // In 1.299,- the dash stands for the decimals.
-        if after.hasPrefix(mark == "." ? ",-" : ".-") { return Conversion(signed(whole)) }
-        if let locale { return Conversion(signed(mark == locale.decimalSeparator ? fractional : whole)) }
-        let currency = (context + before).split { $0.isWhitespace || "-+(:>".contains($0) }.last ?? ""
-        if mark == ",", exponent == 0, wantsInteger || Self.commaGroupingCurrencies.contains(String(currency))
-        {
-            return Conversion(signed(whole))
+        if after.hasPrefix(mark == "." ? ",-" : ".-") { return NumberReading(signed(whole)) }
+        // The Arabic decimal separator never groups.
+        if text.contains("\u{66B}") { return NumberReading(signed(fractional)) }
+        if let locale { return NumberReading(signed(mark == locale.decimalSeparator ? fractional : whole)) }
+        let isBare = Double(text) != nil
+        // Programs write 12 as 12.000.
+        if wantsInteger, exponent == 0, isVisible || !isBare || !text.hasSuffix("000") {
+            return NumberReading(signed(whole))
         }
+        let surroundings = NumberSurroundings(
+            before: String(context.0.compactMap(\.simplified)) + before,
+            after: after + String(context.1.compactMap(\.simplified)))
+        let groups = groups(with: mark, exponent == 0 ? surroundings : nil)
+        var number = groups.map { NumberReading(signed($0 ? whole : fractional)) }
         // Programs write a plain 1.234 as a decimal.
-        return Conversion(isPlain ? text : nil, .ambiguous)
+        if number == nil, isBare, fieldMarks.isEmpty, language?.hasDecimalPoint != false {
+            number = NumberReading(text, .ambiguous)
+        }
+        var reading = number ?? NumberReading(nil, .ambiguous)
+        reading.dependsOnField = true
+        return reading
+    }
+
+    /// Whether one mark before three digits groups them. Nil if the page has no evidence, or contradicts
+    /// itself.
+    ///
+    /// - Parameter surroundings: Nil before a multiplier, where any amount may have a fraction.
+    private func groups(with mark: Character, _ surroundings: NumberSurroundings?) -> Bool? {
+        let currencyGroups = surroundings?.currencyGroups(with: mark, in: language) == true
+        if fieldMarks == [mark] { return currencyGroups ? nil : false }
+        if currencyGroups || fieldMarks.count == 1 { return true }
+        guard fieldMarks.isEmpty, let language else { return nil }
+        return surroundings?.languageGroups(with: mark, in: language) == true ? true : nil
+    }
+
+    private func exponent(_ before: String, _ after: String) -> Int? {
+        Multipliers.exponent(before: before, after: after, in: locale?.language ?? language)
     }
 
     /// Reads what a pattern matched, and reports a sign or multiplier that it left out.
-    package func read(_ match: TextMatch) -> Conversion<String> {
+    package func read(_ match: TextMatch) -> NumberReading {
         var number = readExtending(match)
         guard number.problem == nil else { return number }
         let context = match.context
         let lead = context.before.suffix(3).compactMap(\.simplified).filter { !$0.isCurrencySymbol }
         let losesSign = context.startsMatch && lead.last == "-" && " (".contains(lead.dropLast().last ?? " ")
-        let rest = String(context.after.drop { $0.isASCIIDigit || ".,".contains($0) })
-        let exponent = Self.exponent(String(context.before.suffix(1)), rest)
-        let losesMultiplier = context.endsMatch && (exponent.map { $0 > 0 } ?? (rest.first != " "))
+        let rest = String(
+            context.after.compactMap(\.simplified).drop { $0.isASCIIDigit || ".,".contains($0) })
+        // A pattern is the way to read "5 m", and to pick one of several numbers.
+        let isLeftOut =
+            rest.first == " " && (rest.dropFirst().first?.isNumber == true || rest.letterRuns.first == "m")
+        let losesMultiplier =
+            context.endsMatch && (exponent(context.before, rest).map { $0 > 0 } ?? !isLeftOut)
         if losesSign || losesMultiplier { number.problem = .partialMatch }
         return number
     }
 
     /// `[0-9.]+` stops at the comma of `$1,299.00`: such a match is extended if the text is clearly one
     /// number, and reported if it may be.
-    private func readExtending(_ match: TextMatch) -> Conversion<String> {
+    private func readExtending(_ match: TextMatch) -> NumberReading {
         let context = match.context
-        let literal = read(String(match.value[...].trimmed), after: context.before)
+        let literal = read(String(match.value[...].trimmed), between: (context.before, context.after))
         guard
             context.before.suffix(2).first?.isNumber == true
                 || context.after.prefix(2).last?.isNumber == true,
@@ -159,8 +209,16 @@ package struct NumberReader {
             cuts.contains(" ")
             ? isFractional && !wantsInteger && (followsCurrency || numeral.separators.last == ",")
             : isFractional || isMoney || (!wantsInteger && numeral.fractional == nil)
-        guard isClear || locale != nil else { return Conversion(literal.value, .partialMatch) }
-        return read(String(text[extended]), after: String(text[..<extended.lowerBound]))
+        // In another language than English, only an integer may be meant to stop at the mark.
+        let isLocal =
+            language.map { language in
+                !language.isEnglish
+                    && (!wantsInteger || cuts.allSatisfy { $0 == " " || language.groups(with: $0) })
+            } ?? false
+        guard isClear || isLocal || locale != nil else { return NumberReading(literal.value, .partialMatch) }
+        return read(
+            String(text[extended]),
+            between: (String(text[..<extended.lowerBound]), String(text[extended.upperBound...])))
     }
 
     private static func numerals(in text: [Character]) -> [Range<Int>] {
@@ -206,21 +264,5 @@ package struct NumberReader {
             return nil
         }
         return "-"
-    }
-
-    /// The power of ten that a word after the number stands for; nil if that is unclear.
-    private static func exponent(_ before: String, _ after: String) -> Int? {
-        let rest = after.drop { $0 == " " || $0 == "+" }
-        let word = rest.prefix(while: \.isLetter)
-        // A fraction or superscript after the digits, as in 1½, makes the number unclear.
-        if word.isEmpty { return rest.first?.isNumber == true ? nil : 0 }
-        if rest[word.endIndex...].first?.isNumber == true { return 0 }
-        let key = word.lowercased().filter { !"円元원人件".contains($0) }
-        let isMoney = (before + after).contains(where: \.isCurrencySymbol)
-        if let exponent = moneyExponents[key], isMoney, after.first != " " { return exponent }
-        if let exponent = exponents[key], word != "K" { return exponent }
-        // Other letters attached to a price, as in $1.2T.
-        if before.last?.isCurrencySymbol == true, after.first?.isCased == true, word.count <= 2 { return nil }
-        return doubtfulWord.firstMatch(in: key) == nil ? 0 : nil
     }
 }

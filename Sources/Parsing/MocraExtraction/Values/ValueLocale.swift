@@ -3,16 +3,25 @@ internal import Synchronization
 
 /// How a locale writes numbers and dates, from Foundation's CLDR data.
 package struct ValueLocale: Sendable {
-    enum DateOrder: Sendable, CaseIterable {
-        case dayFirst, monthFirst, yearFirst
+    /// The raw value is the first field of a CLDR date pattern.
+    enum DateOrder: String, Sendable, CaseIterable {
+        case dayFirst = "d"
+        case monthFirst = "M"
+        case yearFirst = "y"
     }
 
+    let language: TextLanguage?
     let decimalSeparator: Character
     /// Nil for `en` without a region, since the US and the UK differ.
-    let dateOrder: DateOrder?
+    private(set) var dateOrder: DateOrder?
     /// Keys are lower case, without punctuation.
     let months: [String: Int]
     let weekdays: Set<String>
+    /// Its AM and PM, as `DateReader.normalized` gives them.
+    let dayPeriods: [String]
+    /// Whether its usual calendar is not the Gregorian one, as in Thai and Persian.
+    let hasOtherCalendar: Bool
+    let isRightToLeft: Bool
 
     /// Month names of widely used languages. A name that means two different months is left out.
     static let commonMonths: [String: Int] = {
@@ -34,7 +43,10 @@ package struct ValueLocale: Sendable {
         let candidates = [parts.prefix(3), parts.prefix(2), parts.prefix(1)].map { $0.joined(separator: "_") }
         guard let name = candidates.first(where: known.contains) else { return nil }
         if let locale = ofPages.withLock({ $0[name] }) { return locale }
-        let locale = ValueLocale(name)
+        guard var locale = ValueLocale(name) else { return nil }
+        // Where CLDR's patterns or versions disagree on the order, so do the pages.
+        let short = locale.language?.keys.compactMap { CLDRTable.dateOrders.rows[$0]?.first }.first
+        if short != locale.dateOrder?.rawValue { locale.dateOrder = nil }
         ofPages.withLock { $0[name] = locale }
         return locale
     }
@@ -46,10 +58,13 @@ package struct ValueLocale: Sendable {
             parts.dropFirst().allSatisfy({ part in Self.known.contains { $0.hasSuffix("_" + part) } })
         else { return nil }
         let locale = Locale(identifier: parts.joined(separator: "_") + "@calendar=gregorian")
+        let usual = Locale(identifier: parts.joined(separator: "_"))
+        self.language = TextLanguage(name)
+        hasOtherCalendar = usual.calendar.identifier != .gregorian
+        isRightToLeft = usual.language.characterDirection == .rightToLeft
         decimalSeparator = locale.decimalSeparator == "," ? "," : "."
         let pattern = DateFormatter.dateFormat(fromTemplate: "yMd", options: 0, locale: locale) ?? ""
-        let orders: [Character: DateOrder] = ["d": .dayFirst, "M": .monthFirst, "y": .yearFirst]
-        dateOrder = parts == ["en"] ? nil : pattern.compactMap { orders[$0] }.first
+        dateOrder = parts == ["en"] ? nil : pattern.compactMap { DateOrder(rawValue: String($0)) }.first
         var calendar = Calendar(identifier: .gregorian)
         calendar.locale = locale
         var months: [String: Int] = [:]
@@ -63,6 +78,7 @@ package struct ValueLocale: Sendable {
         }
         self.months = months
         weekdays = Set((calendar.weekdaySymbols + calendar.shortWeekdaySymbols).map(Self.key))
+        dayPeriods = [calendar.amSymbol, calendar.pmSymbol].compactMap(DateReader.normalized)
     }
 
     private static func key(_ name: String) -> String { name.lowercased().filter(\.isLetter) }
