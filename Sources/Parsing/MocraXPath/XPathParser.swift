@@ -10,14 +10,12 @@ struct XPathParser {
         (">", 3, .compare(.greater)), ("+", 4, .calculate(.add)), ("-", 4, .calculate(.subtract)),
         ("*", 5, .calculate(.multiply)), ("div", 5, .calculate(.divide)), ("mod", 5, .calculate(.modulo)),
     ]
-    private static let nodeTypes: [String: Step.Test] = [
-        "node": .node, "text": .text, "comment": .nothing, "processing-instruction": .nothing,
-    ]
+    private static let nodeTypes: Set<String> = ["node", "text", "comment", "processing-instruction"]
 
     private(set) var scanner: XPathScanner
     var builder = ProgramBuilder()
     private var depth = 0
-    /// The first wrong use of a function or variable. An error in the syntax is reported before it.
+    /// The first wrong use of a function, variable or node type. A syntax error is reported before it.
     private var misuse: XPathError?
 
     init(_ text: String) throws(XPathError) {
@@ -135,13 +133,17 @@ struct XPathParser {
 
     private mutating func nodeTest() throws(XPathError) -> Step.Test {
         if scanner.take("*") { return .anyName }
+        let start = scanner.at
         guard let name = scanner.takeName() else { throw error() }
         guard scanner.take("(") else { return .name(whole: name.whole, local: name.local) }
         let type = scanner.string(name.whole)
-        guard let test = Self.nodeTypes[type] else { throw error() }
+        guard Self.nodeTypes.contains(type) else { throw error() }
         if type == "processing-instruction" { _ = try scanner.takeLiteral() }
         guard scanner.take(")") else { throw error() }
-        return test
+        if type != "node", type != "text" {
+            _ = misused(at: start, "\(type)() is not supported; use a regular expression on the page instead")
+        }
+        return type == "text" ? .text : .node
     }
 
     private mutating func predicates() throws(XPathError) -> [Int] {
@@ -169,7 +171,7 @@ struct XPathParser {
             guard scanner.takeName() != nil else { throw error() }
             return misused(at: start, "variables are not supported")
         }
-        if let name = scanner.takeName().map({ scanner.string($0.whole) }), Self.nodeTypes[name] == nil,
+        if let name = scanner.takeName().map({ scanner.string($0.whole) }), !Self.nodeTypes.contains(name),
             scanner.take("(")
         {
             return try call(name, at: start)

@@ -32,7 +32,7 @@ import Testing
             ("//a[@href='/2']/ancestor::ul/@id", ["list"]), ("//td/following-sibling::td", ["2"]),
             ("normalize-space(//li[2])", ["Two <new>"]), ("//LI", []), ("count(//li[2]/a/@*)", ["1"]),
             ("name(//table/*)", ["tbody"]), ("0.1 + 0.2", ["0.3"]), ("1e3 * 1e9", ["1e+12"]),
-            ("number('-')", ["NaN"]), ("round(-0.5) = 0", ["true"]), ("//comment()", []),
+            ("number('-')", ["NaN"]), ("round(-0.5) = 0", ["true"]),
         ])
     func finds(_ expression: String, _ expected: [String]) throws {
         let document = try document()
@@ -66,6 +66,8 @@ import Testing
             ("//a[$x]", 4, "variables"), ("//a[re:test(.)]", 4, "unknown function re:test"), ("", 0, ""),
             ("//a[contains(.)]", 4, "contains() takes 2 arguments"), ("//a[.='x]", 9, "unterminated string"),
             ("//a[1", 5, "invalid predicate"), ("//a[lenght(.)", 13, "invalid predicate"), ("//a b", 4, ""),
+            ("//comment()[1]/following::b", 2, "comment() is not supported"),
+            ("/processing-instruction('a')", 1, "processing-instruction() is not supported"),
         ])
     func refuses(_ expression: String, _ offset: Int, _ reason: String) throws {
         let refusal = refusal { _ = try XPathExpression(expression) }
