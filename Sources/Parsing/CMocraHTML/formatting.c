@@ -68,11 +68,21 @@ static int place_on_stack(const builder *builder, uint32_t node) {
     return place;
 }
 
+// Unclosed elements are reopened in every later paragraph, so few bytes can ask for many nodes. They must
+// leave the rest of the page its share of the tree's limit, and lose their formatting otherwise.
+static bool can_reopen(const builder *builder, uint32_t count) {
+    enum { SPARE_NODES = 256 };
+    const mocra_html_tree *tree = builder->tree;
+    uint32_t reserved = (builder->tokenizer.length - builder->tokenizer.at) / 2 + SPARE_NODES;
+    return count + reserved <= tree->count_max - tree->count;
+}
+
 void builder_reconstruct_formatting(builder *builder) {
     uint32_t place = builder->formatting_count;
     while (place > 0 && !builder->formatting[place - 1].is_marker &&
            place_on_stack(builder, builder->formatting[place - 1].node) < 0)
         place--;
+    if (!can_reopen(builder, builder->formatting_count - place)) builder->formatting_count = place;
     for (; place < builder->formatting_count; place++)
         builder->formatting[place].node = builder_insert(builder, &builder->formatting[place].start);
 }

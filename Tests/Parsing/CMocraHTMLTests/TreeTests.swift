@@ -177,11 +177,13 @@ import Testing
     }
 
     /// The parser reopens unclosed formatting elements in each paragraph.
-    @Test("an HTML tree is truncated at its node limit if unclosed formatting tags keep reopening")
+    @Test("unclosed formatting tags stop reopening before they cost the rest of the page")
     func fewBytesCannotAskForAnyNumberOfNodes() {
         let open = "<p>" + (0..<60).map { "<font a=\($0)>" }.joined()
-        TestTree.with((open + String(repeating: "<p>x", count: 100_000)).utf8) { tree in
-            #expect(tree.isCut && tree.count < 210_000)
+        TestTree.with((open + String(repeating: "<p>x", count: 100_000) + "<a>end").utf8) { tree in
+            #expect(!tree.isCut && tree.count < 210_000)
+            #expect(tree.find("p").count == 100_001)
+            #expect(tree.find("a") == ["a"])
         }
     }
 
