@@ -12,6 +12,21 @@ static inline uint32_t skip_spaces(const uint8_t *data, uint32_t at, uint32_t en
     return at;
 }
 
+// Passes over the long runs of white space that indent a line. It may stop at a form feed.
+MOCRA_INLINE uint32_t skip_indentation(const uint8_t *data, size_t at, size_t end) {
+#if defined(__SSE2__)
+    for (; at + 16 <= end; at += 16) {
+        __m128i block = load_16(data + at), found = _mm_cmpeq_epi8(block, _mm_set1_epi8(' '));
+        found = _mm_or_si128(found, _mm_cmpeq_epi8(block, _mm_set1_epi8('\n')));
+        found = _mm_or_si128(found, _mm_cmpeq_epi8(block, _mm_set1_epi8('\t')));
+        found = _mm_or_si128(found, _mm_cmpeq_epi8(block, _mm_set1_epi8('\r')));
+        uint32_t others = (uint32_t)_mm_movemask_epi8(found) ^ 0xffff;
+        if (others != 0) return (uint32_t)at + (uint32_t)__builtin_ctz(others);
+    }
+#endif
+    return skip_spaces(data, (uint32_t)at, (uint32_t)end);
+}
+
 // Sections 13.2.5.32 to 40. False at the tag's ">" or at the end of the bytes, where `at` then is.
 MOCRA_INLINE bool next_attribute(const uint8_t *data, uint32_t *place, uint32_t end,
                                  mocra_html_attribute *out, bool *closes_itself) {
@@ -47,11 +62,11 @@ MOCRA_INLINE bool next_attribute(const uint8_t *data, uint32_t *place, uint32_t 
 MOCRA_INLINE uint32_t find_quote(const uint8_t *data, size_t at, size_t end) {
 #if defined(__SSE2__)
     const __m128i quote = _mm_set1_epi8('"');
-    for (; at + 16 <= end; at += 16) {
-        uint32_t bits = (uint32_t)_mm_movemask_epi8(_mm_cmpeq_epi8(load_16(data + at), quote));
-        if (bits != 0) return (uint32_t)at + (uint32_t)__builtin_ctz(bits);
-    }
     if (end >= 16) {
+        for (size_t last = end - 16; at < last; at += 16) {
+            uint32_t bits = (uint32_t)_mm_movemask_epi8(_mm_cmpeq_epi8(load_16(data + at), quote));
+            if (bits != 0) return (uint32_t)at + (uint32_t)__builtin_ctz(bits);
+        }
         uint32_t bits = (uint32_t)_mm_movemask_epi8(_mm_cmpeq_epi8(load_16(data + end - 16), quote));
         return (uint32_t)at + (uint32_t)__builtin_ctz((bits | 1 << 16) >> (at + 16 - end));
     }
@@ -74,6 +89,15 @@ MOCRA_INLINE bool next_plain_attribute(const uint8_t *data, uint32_t *place, uin
     *out = (mocra_html_attribute){{start, at}, {at + 2, quote}};
     *place = quote < end ? quote + 1 : end;
     return true;
+}
+
+// `next_attribute` as a call, which leaves the registers to the usual form.
+bool html_next_other_attribute(const uint8_t *data, uint32_t *at, uint32_t end, mocra_html_attribute *out);
+
+// See mocra_html_attribute_next.
+MOCRA_INLINE bool take_attribute(const uint8_t *data, uint32_t *at, uint32_t end, mocra_html_attribute *out) {
+    if (*at == end || data[*at] == '>') return false;
+    return next_plain_attribute(data, at, end, out) || html_next_other_attribute(data, at, end, out);
 }
 
 // Whether a quote after this byte may begin a value.

@@ -179,14 +179,16 @@ void builder_insert_empty(builder *builder, const mocra_html_token *token, mocra
     builder_pop(builder);
 }
 
-MOCRA_INLINE void insert_text(builder *builder, mocra_html_range content, mocra_html_form form) {
+MOCRA_INLINE void insert_text(builder *builder, mocra_html_range content, mocra_html_form form,
+                              bool is_space) {
     insertion_place place = place_in(builder, builder_current(builder));
-    html_tree_add_text(builder->tree, place.parent, place.sibling, content, form, builder->follows_comment);
+    html_tree_add_text(builder->tree, place.parent, place.sibling, content, form, builder->follows_comment,
+                       is_space);
     builder->follows_comment = false;
 }
 
 void builder_insert_text(builder *builder, const mocra_html_token *token) {
-    if (token->content.start < token->content.end) insert_text(builder, token->content, token->form);
+    if (token->content.start < token->content.end) insert_text(builder, token->content, token->form, false);
 }
 
 void builder_insert_with_text(builder *builder, const mocra_html_token *token, mocra_html_element element,
@@ -364,11 +366,17 @@ MOCRA_INLINE void take_flow(builder *builder, bool takes_end_tags) {
     mocra_html_tokenizer *tokenizer = &builder->tokenizer;
     while (builder_current(builder)->integration == NOT_INTEGRATED && !builder->tree->is_cut) {
         bool is_foreign = builder_current(builder)->start.space != MOCRA_HTML_SPACE_HTML;
-        uint32_t start = tokenizer->at, at = markup_start(tokenizer, start);
+        uint32_t start = tokenizer->at, words = start;
+        if (start == tokenizer->length) return;
+        if (tokenizer->data[start] <= ' ')
+            words = skip_indentation(tokenizer->data, start, tokenizer->length);
+        uint32_t at = words;
+        if (at == tokenizer->length || tokenizer->data[at] != '<' || !opens_markup(tokenizer, at))
+            at = markup_start(tokenizer, at);
         if (at > start) {
             tokenizer->at = at;
             if (!is_foreign) builder_reopen_formatting(builder);
-            insert_text(builder, (mocra_html_range){start, at}, MOCRA_HTML_FORM_DATA);
+            insert_text(builder, (mocra_html_range){start, at}, MOCRA_HTML_FORM_DATA, words == at);
         }
         if (is_foreign || !takes_end_tags || (at = after_own_end_tag(builder, at)) == 0) return;
         if (has_trait(builder_current(builder)->start.element, MOCRA_HTML_FORMATTING)) {

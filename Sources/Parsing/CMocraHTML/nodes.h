@@ -67,12 +67,14 @@ MOCRA_INLINE uint32_t html_tree_add_element(mocra_html_tree *tree, uint32_t pare
 
 // The text continues a preceding text node unless `follows_comment`.
 MOCRA_INLINE void html_tree_add_text(mocra_html_tree *tree, uint32_t parent, uint32_t sibling,
-                                     mocra_html_range content, mocra_html_form form, bool follows_comment) {
+                                     mocra_html_range content, mocra_html_form form, bool follows_comment,
+                                     bool is_space) {
     mocra_html_node *node = add_node(tree, parent, sibling);
     if (node == NULL) return;
     node->content = content;
     node->form = (uint8_t)form;
     node->is_text = true;
+    node->is_space = is_space;
     // Node 0, which stands for none, is no text.
     node->continues = tree->nodes[node->previous].is_text && !follows_comment;
 }

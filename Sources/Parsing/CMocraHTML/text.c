@@ -209,7 +209,7 @@ static const mocra_html_reference *find_reference(const uint8_t *name, size_t le
 // Decodes the longest named reference after an ampersand. Returns the bytes consumed, or 0 for none.
 static size_t take_name(const uint8_t *data, size_t length, mocra_html_form form, uint8_t *out,
                         size_t *written) {
-    // Escaped markup needs no search.
+    // Escaped markup and spaces need no search.
     if (length >= 3 && (memcmp(data, "gt;", 3) == 0 || memcmp(data, "lt;", 3) == 0)) {
         out[(*written)++] = data[0] == 'g' ? '>' : '<';
         return 3;
@@ -218,8 +218,15 @@ static size_t take_name(const uint8_t *data, size_t length, mocra_html_form form
         out[(*written)++] = data[0] == 'a' ? '&' : '"';
         return data[0] == 'a' ? 4 : 5;
     }
+    if (length >= 5 && memcmp(data, "nbsp;", 5) == 0) {
+        *written += put(out + *written, 0xa0);
+        return 5;
+    }
     size_t matched = 0;
     while (matched < length && matched < NAME_BYTES_MAX && is(data[matched], LETTER | DIGIT)) matched++;
+    // Section 13.2.5.73, for the sake of old URLs such as "?a=1&copy=2".
+    bool is_attribute = form == MOCRA_HTML_FORM_ATTRIBUTE;
+    if (is_attribute && matched < length && data[matched] == '=') return 0;
     const mocra_html_reference *found = NULL;
     if (matched < length && data[matched] == ';') found = find_reference(data, ++matched);
     if (found == NULL) {
@@ -228,9 +235,7 @@ static size_t take_name(const uint8_t *data, size_t length, mocra_html_form form
         while (matched > 1 && (found = find_reference(data, matched)) == NULL) matched--;
     }
     if (found == NULL) return 0;
-    // Section 13.2.5.73, for the sake of old URLs such as "?a=1&copy=2".
-    if (form == MOCRA_HTML_FORM_ATTRIBUTE && data[matched - 1] != ';' && matched < length &&
-        (data[matched] == '=' || is(data[matched], LETTER | DIGIT)))
+    if (is_attribute && data[matched - 1] != ';' && matched < length && is(data[matched], LETTER | DIGIT))
         return 0;
     *written += put(out + *written, found->first);
     if (found->second != 0) *written += put(out + *written, found->second);

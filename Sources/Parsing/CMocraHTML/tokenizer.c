@@ -36,10 +36,17 @@ static bool starts_with(const mocra_html_tokenizer *tokenizer, uint32_t at, cons
 
 // Attributes
 
-bool mocra_html_attribute_next(const uint8_t *data, uint32_t *at, uint32_t end, mocra_html_attribute *out) {
-    if (*at == end || data[*at] == '>') return false;
+__attribute__((noinline)) bool html_next_other_attribute(const uint8_t *data, uint32_t *at, uint32_t end,
+                                                         mocra_html_attribute *out) {
+    // An attribute on a line of its own has the usual form after its indentation.
+    uint32_t start = skip_indentation(data, *at, end);
+    if (start > *at) *at = start - 1;
     bool closes_itself;
     return next_plain_attribute(data, at, end, out) || next_attribute(data, at, end, out, &closes_itself);
+}
+
+bool mocra_html_attribute_next(const uint8_t *data, uint32_t *at, uint32_t end, mocra_html_attribute *out) {
+    return take_attribute(data, at, end, out);
 }
 
 uint32_t html_attributes_end(const uint8_t *data, uint32_t at, uint32_t length, bool *closes_itself) {

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "attributes.h"
 #include "builder.h"
 #include "bytes.h"
 
@@ -134,24 +135,12 @@ void mocra_html_tree_free(mocra_html_tree *tree) {
     *tree = (mocra_html_tree){0};
 }
 
-uint32_t mocra_html_tree_next(const mocra_html_tree *tree, uint32_t node, uint32_t root) {
-    const mocra_html_node *nodes = tree->nodes;
-    if (nodes[node].first_child != 0) return nodes[node].first_child;
-    return mocra_html_tree_skip(tree, node, root);
-}
-
-uint32_t mocra_html_tree_skip(const mocra_html_tree *tree, uint32_t node, uint32_t root) {
-    const mocra_html_node *nodes = tree->nodes;
-    while (node != root && nodes[node].next == 0) node = nodes[node].parent;
-    return node == root ? 0 : nodes[node].next;
-}
-
 bool mocra_html_tree_attribute(const mocra_html_tree *tree, uint32_t node, const char *name, size_t length,
                                mocra_html_range *out) {
     mocra_html_range range = tree->nodes[node].attributes;
     mocra_html_attribute found;
     uint32_t at = range.start;
-    while (mocra_html_attribute_next(tree->data, &at, range.end, &found)) {
+    while (take_attribute(tree->data, &at, range.end, &found)) {
         if (found.name.end - found.name.start != length ||
             !equals_lower(tree->data + found.name.start, name, length))
             continue;

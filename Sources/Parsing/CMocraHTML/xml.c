@@ -138,7 +138,7 @@ static void read_end_tag(parser *parser) {
 
 static void add_text(parser *parser, mocra_html_range text, mocra_html_form form) {
     if (parser->open == 0 || text.start == text.end) return;
-    html_tree_add_text(parser->tree, parser->open, 0, text, form, parser->follows_comment);
+    html_tree_add_text(parser->tree, parser->open, 0, text, form, parser->follows_comment, false);
     parser->follows_comment = false;
 }
 

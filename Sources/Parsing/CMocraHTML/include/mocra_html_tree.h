@@ -32,6 +32,8 @@ typedef struct mocra_html_node {
     bool is_text;
     // This text node continues the previous one, because the tag between them produced no node.
     bool continues;
+    // Known to be ASCII white space alone, like most texts of an indented page. Others may be too.
+    bool is_space;
 } mocra_html_node;
 
 // The attributes of a repeated <html> or <body> tag, whose element already had some.
@@ -49,8 +51,7 @@ typedef struct mocra_html_tree {
     // The remaining budget of attribute bytes. Elements that exceed it get no attributes. Only reopened
     // formatting elements can exhaust it, since each repeats the original's attributes.
     uint64_t attributes_left;
-    // The tree is truncated: memory ran out, or it reached `count_max`, about one node per two bytes. A small
-    // input can produce many nodes, because unclosed formatting elements are reopened repeatedly.
+    // The tree is truncated: memory ran out, or it reached `count_max`, about one node per two bytes.
     bool is_cut;
     // Node indices are in document order.
     bool is_ordered;
@@ -74,11 +75,18 @@ mocra_html_range mocra_html_xml_root(const uint8_t *data, size_t length);
 
 void mocra_html_tree_free(mocra_html_tree *tree);
 
-// The next node in document order within `root`; 0 at the end.
-uint32_t mocra_html_tree_next(const mocra_html_tree *tree, uint32_t node, uint32_t root);
-
 // The first node after this one's subtree within `root`; 0 at the end.
-uint32_t mocra_html_tree_skip(const mocra_html_tree *tree, uint32_t node, uint32_t root);
+static inline uint32_t mocra_html_tree_skip(const mocra_html_tree *tree, uint32_t node, uint32_t root) {
+    const mocra_html_node *nodes = tree->nodes;
+    while (node != root && nodes[node].next == 0) node = nodes[node].parent;
+    return node == root ? 0 : nodes[node].next;
+}
+
+// The next node in document order within `root`; 0 at the end.
+static inline uint32_t mocra_html_tree_next(const mocra_html_tree *tree, uint32_t node, uint32_t root) {
+    uint32_t child = tree->nodes[node].first_child;
+    return child != 0 ? child : mocra_html_tree_skip(tree, node, root);
+}
 
 // Finds an attribute's value, or returns false. `name` must be in lower case. The first duplicate wins.
 bool mocra_html_tree_attribute(const mocra_html_tree *tree, uint32_t node, const char *name, size_t length,
