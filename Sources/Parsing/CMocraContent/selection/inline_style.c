@@ -36,6 +36,7 @@ unsigned mocra_content_read_style(const uint8_t *data, size_t length) {
         // The semicolon of a character reference, such as the &quot; around a font's name, ends nothing.
         size_t end = 0, colon = 0;
         for (bool is_reference = false; end < rest.length && (rest.data[end] != ';' || is_reference); end++) {
+            if (rest.data[end] > ';') continue;
             is_reference = rest.data[end] == '&' || (is_reference && rest.data[end] != ';');
             if (rest.data[end] == ':' && colon == 0) colon = end;
         }

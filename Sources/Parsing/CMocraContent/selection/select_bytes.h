@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "mocra_byte_lanes.h"
 #include "mocra_html_tree.h"
 
 typedef struct byte_span {
@@ -38,14 +39,23 @@ static inline uint8_t span_lower(uint8_t byte) {
 }
 
 // Here and below, `word` is in lower case and not empty.
-static inline bool span_starts(byte_span span, const char *word) {
-    for (size_t at = 0; word[at] != '\0'; at++)
-        if (at == span.length || span_lower(span.data[at]) != (uint8_t)word[at]) return false;
-    return true;
+LANES_INLINE bool span_starts(byte_span span, const char *word) {
+    return span.length >= strlen(word) && lanes_match(span.data, (const uint8_t *)word, strlen(word));
 }
 
-static inline bool span_is(byte_span span, const char *word) {
+LANES_INLINE bool span_is(byte_span span, const char *word) {
     return span.length == strlen(word) && span_starts(span, word);
+}
+
+// The number of bytes at the start that are from `first` to `last`.
+LANES_INLINE size_t span_run(byte_span span, uint8_t first, uint8_t last) {
+    for (size_t at = 0; at < span.length; at += BYTE_LANES) {
+        uint16_t others = (uint16_t)~lanes_between(lanes_load(span.data + at, span.length - at), first, last);
+        if (others == 0) continue;
+        at += (size_t)__builtin_ctz(others);
+        return at < span.length ? at : span.length;
+    }
+    return span.length;
 }
 
 static inline bool span_contains(byte_span span, const char *word) {

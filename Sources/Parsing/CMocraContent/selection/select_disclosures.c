@@ -4,11 +4,10 @@
 
 enum { CONTROL_SIZE_MAX = 40 };
 
-// Tabs that work without scripts are the labels of radio buttons.
+// For a control. Tabs that work without scripts are the labels of radio buttons.
 static bool is_tab(const select_choice *choice, uint32_t index) {
     const select_box *box = &choice->outline->boxes[index];
     const mocra_html_tree *tree = choice->outline->tree;
-    if ((box->hints & MOCRA_HINT(CONTROL)) == 0) return false;
     if (span_is(span_of_attribute(tree, box->node, "role"), "tab")) return true;
     return select_strengths(choice->layout, index)[HINT_FORM] == 0 &&
            span_of_attribute(tree, box->node, "for").length > 0;
@@ -52,7 +51,7 @@ void mocra_select_find_disclosures(select_choice *choice) {
     for (uint32_t index = 1; index < choice->outline->box_count; index++) {
         const select_box *box = &choice->outline->boxes[index];
         select_box_state *state = &choice->states[index], *parent = &choice->states[box->parent];
-        if (is_tab(choice, index)) {
+        if (box->hints & MOCRA_HINT(CONTROL) && is_tab(choice, index)) {
             const select_box *row = &choice->outline->boxes[box->parent];
             parent->has_tabs = true;
             if (row->element == MOCRA_HTML_LI) choice->states[row->parent].has_tabs = true;

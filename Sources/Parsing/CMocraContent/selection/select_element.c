@@ -82,27 +82,66 @@ static bool style_hides(byte_span style) {
     return mocra_content_read_style(style.data, style.length) & STYLED_HIDDEN;
 }
 
-static uint64_t cached_hints(select_classifier *classifier, byte_span name) {
-    if (name.length < 8) return mocra_select_name_hints(classifier->hints, name.data, name.length);
-    uint64_t head, tail;
-    memcpy(&head, name.data, 8);
-    memcpy(&tail, name.data + name.length - 8, 8);
-    uint64_t hash = (head * 31 + tail + name.length) * UINT64_C(0x9e3779b97f4a7c15);
-    struct select_cached_name *entry = &classifier->cache[hash >> (64 - SELECT_NAME_CACHE_BITS)];
-    if (entry->name.length != name.length || memcmp(entry->name.data, name.data, name.length) != 0) {
-        entry->name = name;
-        entry->hints = mocra_select_name_hints(classifier->hints, name.data, name.length);
-    }
-    return entry->hints;
+// The result is valid until the next call.
+static struct select_cached_name *read_name(select_classifier *classifier, byte_span name) {
+    uint32_t start = (uint32_t)(name.data - classifier->source);
+    mocra_html_range key = {start, start + (uint32_t)name.length};
+    markup_slot slot = markup_cache_find(&classifier->names, classifier->source, key);
+    struct select_cached_name *result = &classifier->name_results[slot.index];
+    if (!slot.is_filled)
+        *result = (struct select_cached_name){
+            .hints = mocra_select_name_hints(classifier->hints, name.data, name.length)};
+    return result;
 }
 
 // Stops at a digit, so that "post-17" and "post-18" are alike.
-static uint32_t hash_first_class(uint32_t hash, byte_span name) {
+static void hash_first_class(byte_span name, struct select_cached_name *result) {
+    uint32_t factor = 1, term = 0;
     size_t at = 0;
     while (at < name.length && name.data[at] <= ' ') at++;
-    for (; at < name.length && name.data[at] > ' ' && (name.data[at] < '0' || name.data[at] > '9'); at++)
-        hash = hash * 33 + name.data[at];
-    return hash;
+    for (; at < name.length && name.data[at] > ' ' && (name.data[at] < '0' || name.data[at] > '9'); at++) {
+        factor *= 33;
+        term = term * 33 + name.data[at];
+    }
+    result->factor = factor;
+    result->term = term;
+    result->has_signature = true;
+}
+
+static bool is_notice(byte_span word) {
+    static const char *const words[] = {"admonition", "alert",      "attention",   "callout",   "caution",
+                                        "danger",     "deprecated", "deprecation", "important", "note",
+                                        "stab",       "stability",  "tip",         "warning"};
+#pragma unroll
+    for (size_t index = 0; index < sizeof words / sizeof *words; index++)
+        if (span_is(word, words[index])) return true;
+    return false;
+}
+
+static bool names_notice(byte_span classes) {
+    size_t start = 0;
+    // The zeros after the end close the last word.
+    for (size_t at = 0; at <= classes.length; at += BYTE_LANES) {
+        byte_lanes bytes = lanes_load(classes.data + at, classes.length - at);
+        unsigned ends = lanes_between(bytes, 0, 'A' - 1) | lanes_between(bytes, '_', '_');
+        for (; ends != 0 && start < classes.length; ends &= ends - 1) {
+            size_t end = at + (size_t)__builtin_ctz(ends);
+            if (is_notice((byte_span){classes.data + start, end - start})) return true;
+            start = end + 1;
+        }
+    }
+    return false;
+}
+
+static void read_classes(select_classifier *classifier, byte_span classes, bool is_first, select_box *box) {
+    struct select_cached_name *known = read_name(classifier, classes);
+    if (!known->has_signature) hash_first_class(classes, known);
+    box->hints |= known->hints;
+    box->signature = box->signature * known->factor + known->term;
+    if (!is_first || box->is_inline) return;
+    if (!known->has_notice) known->names_notice = names_notice(classes);
+    known->has_notice = true;
+    box->names_notice = known->names_notice;
 }
 
 // Where class names are generated, attributes for tests and for microdata still name the component.
@@ -114,9 +153,18 @@ static bool names_component(byte_span name) {
 static byte_span without_host(byte_span url) {
     size_t at = span_starts(url, "https:") ? 6 : span_starts(url, "http:") ? 5 : 0;
     if (!span_starts(span_from(url, at), "//")) return url;
-    at += 2;
-    while (at < url.length && url.data[at] != '/' && url.data[at] != '?' && url.data[at] != '#') at++;
-    return span_from(url, at);
+    for (at += 2; at < url.length; at += BYTE_LANES) {
+        byte_lanes bytes = lanes_load(url.data + at, url.length - at);
+        unsigned ends =
+            lanes_between(bytes, '/', '/') | lanes_between(bytes, '?', '?') | lanes_between(bytes, '#', '#');
+        if (ends != 0) return span_from(url, at + (size_t)__builtin_ctz(ends));
+    }
+    return span_from(url, url.length);
+}
+
+static bool ends_file_name(uint8_t byte) {
+    return byte == '/' || byte == '?' || byte == '#' || byte == '&' || byte == ';' || byte == ' ' ||
+           byte == 0;
 }
 
 // The file's name may be in the path or in the query.
@@ -127,7 +175,7 @@ static bool names_document(byte_span url) {
         url = span_from(url, (size_t)(dot - url.data) + 1);
         size_t length = 0;
         while (length < url.length && (uint8_t)(span_lower(url.data[length]) - 'a') < 26) length++;
-        if (length < url.length && strchr("/?#&; ", url.data[length]) == NULL) continue;
+        if (length < url.length && !ends_file_name(url.data[length])) continue;
 #pragma unroll
         for (size_t at = 0; at < sizeof suffixes / sizeof *suffixes; at++)
             if (span_is((byte_span){url.data, length}, suffixes[at])) return true;
@@ -136,10 +184,7 @@ static bool names_document(byte_span url) {
 }
 
 static void read_attribute(select_classifier *classifier, byte_span name, byte_span value, select_box *box) {
-    if (span_is(name, "class")) {
-        box->hints |= cached_hints(classifier, value);
-        box->signature = hash_first_class(box->signature, value);
-    } else if (span_is(name, "href")) {
+    if (span_is(name, "href")) {
         if (box->element != MOCRA_HTML_A) return;
         box->hints |= MOCRA_HINT(LINK);
         box->links_to_fragment = span_starts(value, "#") || span_starts(value, "javascript:");
@@ -152,13 +197,13 @@ static void read_attribute(select_classifier *classifier, byte_span name, byte_s
         bool is_bare_section = box->element == MOCRA_HTML_SECTION && box->signature == MOCRA_HTML_SECTION;
         if (!select_is_heading(box->element) && box->element != MOCRA_HTML_DT &&
             !(is_bare_section && span_contains(value, "-")))
-            box->hints |= cached_hints(classifier, value);
+            box->hints |= read_name(classifier, value)->hints;
     } else if (span_is(name, "role")) {
         box->hints |= role_hints(value);
         if (span_is(value, "note") || span_is(value, "doc-footnote")) box->hints &= ~MOCRA_HINT(ASIDE);
     } else if (span_is(name, "itemprop")) {
         bool is_body = span_is(value, "articlebody") || span_is(value, "text");
-        box->hints |= is_body ? MOCRA_HINT(ARTICLE_BODY) : cached_hints(classifier, value);
+        box->hints |= is_body ? MOCRA_HINT(ARTICLE_BODY) : read_name(classifier, value)->hints;
     } else if (span_is(name, "hidden") || (span_is(name, "style") && style_hides(value))) {
         box->hints |= MOCRA_HINT(HIDDEN);
     } else if (span_is(name, "aria-hidden") && span_is(value, "true")) {
@@ -172,20 +217,8 @@ static bool is_admonition(byte_span classes) {
            span_contains(classes, "caution") || span_contains(classes, "warning");
 }
 
-static bool names_notice(byte_span classes, byte_span role) {
-    static const char *const words[] = {"admonition", "alert",      "attention",   "callout",   "caution",
-                                        "danger",     "deprecated", "deprecation", "important", "note",
-                                        "stab",       "stability",  "tip",         "warning"};
-    for (size_t start = 0, end = 0; start < classes.length; start = ++end) {
-        while (end < classes.length && classes.data[end] >= 'A' && classes.data[end] != '_') end++;
-#pragma unroll
-        for (size_t word = 0; word < sizeof words / sizeof *words; word++)
-            if (span_is((byte_span){classes.data + start, end - start}, words[word])) return true;
-    }
-    return span_is(role, "note");
-}
-
-static void classify(select_classifier *classifier, const mocra_html_tree *tree, select_box *box) {
+__attribute__((noinline)) static void classify(select_classifier *classifier, const mocra_html_tree *tree,
+                                               select_box *box) {
     const mocra_html_node *node = &tree->nodes[box->node];
     box->element = node->element;
     box->signature = node->element;
@@ -197,7 +230,7 @@ static void classify(select_classifier *classifier, const mocra_html_tree *tree,
         if (span_is(name, "label"))
             box->hints |= MOCRA_HINT(CONTROL);
         else
-            box->hints |= cached_hints(classifier, name);
+            box->hints |= read_name(classifier, name)->hints;
     }
     // The classes of these describe the whole page, as in "has-sidebar".
     bool is_page = node->element == MOCRA_HTML_HTML || node->element == MOCRA_HTML_BODY;
@@ -206,12 +239,17 @@ static void classify(select_classifier *classifier, const mocra_html_tree *tree,
     for (uint32_t at = node->attributes.start;
          mocra_html_attribute_next(tree->data, &at, node->attributes.end, &attribute);) {
         byte_span name = span_of(tree, attribute.name), value = span_of(tree, attribute.value);
-        if (classes.data == NULL && span_is(name, "class")) classes = value;
+        if (span_is(name, "class")) {
+            if (!is_page) read_classes(classifier, value, classes.data == NULL, box);
+            if (classes.data == NULL) classes = value;
+            continue;
+        }
         if (role.data == NULL && span_is(name, "role")) role = value;
         if (name.length == strlen("itemprop")) box->microdata |= mocra_select_read_microdata(name, value);
         if (!is_page) read_attribute(classifier, name, value, box);
     }
-    box->names_notice = !box->is_inline && names_notice(classes, role);
+    if (is_page) box->names_notice = names_notice(classes);
+    if (!box->is_inline && span_is(role, "note")) box->names_notice = true;
     // Only one of a set of tabs is visible at a time.
     const uint64_t hidden = MOCRA_HINT(HIDDEN) | MOCRA_HINT(ARIA_HIDDEN);
     if ((box->hints & hidden) != 0 && span_is(role, "tabpanel")) box->hints &= ~hidden;
@@ -219,10 +257,9 @@ static void classify(select_classifier *classifier, const mocra_html_tree *tree,
 }
 
 void mocra_select_classify(select_classifier *classifier, const mocra_html_tree *tree, select_box *box) {
-    uint32_t slot;
-    bool is_known = tag_cache_find(&classifier->tags, tree, box->node, &slot);
-    struct select_cached_tag *tag = &classifier->tag_results[slot];
-    if (!is_known) {
+    markup_slot slot = markup_cache_find_tag(&classifier->tags, tree, box->node);
+    struct select_cached_tag *tag = &classifier->tag_results[slot.index];
+    if (!slot.is_filled) {
         classify(classifier, tree, box);
         *tag = (struct select_cached_tag){box->hints,         box->signature,         box->is_inline,
                                           box->is_opaque,     box->names_notice,      box->links_to_fragment,

@@ -3,20 +3,26 @@
 #define MOCRA_SELECT_ELEMENT_H
 
 #include "mocra_content_select.h"
-#include "mocra_tag_cache.h"
+#include "mocra_markup_cache.h"
 #include "select_bytes.h"
 #include "select_outline.h"
 
-enum { SELECT_NAME_CACHE_BITS = 9 };
-
 typedef struct select_classifier {
     const select_dictionary *hints;
-    // Pages repeat their `class` values, so the results are cached.
+    const uint8_t *source;
+    // The values of `class`, `id` and the like.
+    markup_cache names;
     struct select_cached_name {
-        byte_span name;
         uint64_t hints;
-    } cache[1 << SELECT_NAME_CACHE_BITS];
-    tag_cache tags;
+        // A class turns a box's signature S into S * factor + term.
+        uint32_t factor;
+        uint32_t term;
+        // These are read only for classes, and the second only for those of blocks.
+        bool has_signature;
+        bool has_notice;
+        bool names_notice;
+    } name_results[MARKUP_CACHE_SLOTS + 1];
+    markup_cache tags;
     struct select_cached_tag {
         uint64_t hints;
         uint32_t signature;
@@ -27,7 +33,7 @@ typedef struct select_classifier {
         bool links_to_host;
         bool links_to_document;
         uint8_t microdata;
-    } tag_results[TAG_CACHE_SLOTS + 1];
+    } tag_results[MARKUP_CACHE_SLOTS + 1];
 } select_classifier;
 
 // Fills in the hints, signature, display and link kind of `box`, whose `node` is set.

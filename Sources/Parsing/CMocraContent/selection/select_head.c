@@ -32,7 +32,11 @@ static void add_type(head *head, byte_span type) {
 static byte_span take_string(byte_span *json) {
     const uint8_t *quote = memchr(json->data, '"', json->length);
     size_t start = quote == NULL ? json->length : (size_t)(quote - json->data) + 1, end = start;
-    while (end < json->length && json->data[end] != '"') end += json->data[end] == '\\' ? 2 : 1;
+    while (end < json->length && json->data[end] != '"') {
+        byte_lanes bytes = lanes_load(json->data + end, json->length - end);
+        unsigned stops = lanes_between(bytes, '"', '"') | lanes_between(bytes, '\\', '\\');
+        end += json->data[end] == '\\' ? 2 : (size_t)__builtin_ctz(stops | 1u << BYTE_LANES);
+    }
     if (end > json->length) end = json->length;
     byte_span string = {json->data + start, end - start};
     *json = span_from(*json, end + (end < json->length));

@@ -105,13 +105,17 @@ int mocra_select_mark(select_choice *choice, uint8_t *keep) {
     if (choice->chosen_before[outline->block_count] == 0) return 0;
     marker marker = {choice, outline, calloc(outline->box_count, sizeof *marker.is_amid_content), keep};
     if (marker.is_amid_content == NULL) return -ENOMEM;
-    for (uint32_t node = 1; node < tree->count; node++)
-        if (select_is_chosen(choice, outline->block_of[node])) keep_with_ancestors(&marker, node);
+    // A store to `keep` could change any other value, so these are read once.
+    const mocra_html_node *nodes = tree->nodes;
+    const uint32_t *block_of = outline->block_of, count = tree->count;
+    for (uint32_t node = 1; node < count; node++)
+        if (block_of[node] != MOCRA_SELECT_NONE && choice->chosen[block_of[node]])
+            keep_with_ancestors(&marker, node);
     mark_elements(&marker);
     // White space, line breaks and a formula's source go with their parent.
-    for (uint32_t node = 1; node < tree->count; node++) {
-        const mocra_html_node *item = &tree->nodes[node];
-        if (item->is_text ? outline->block_of[node] == MOCRA_SELECT_NONE : item->element == MOCRA_HTML_BR)
+    for (uint32_t node = 1; node < count; node++) {
+        const mocra_html_node *item = &nodes[node];
+        if (item->is_text ? block_of[node] == MOCRA_SELECT_NONE : item->element == MOCRA_HTML_BR)
             keep[node] = keep[item->parent] != 0;
     }
     free(marker.is_amid_content);

@@ -51,8 +51,9 @@ static bool begin_block(builder *builder) {
 
 static bool add_text(builder *builder, uint32_t node) {
     select_outline *outline = builder->outline;
-    byte_span text = span_of(outline->tree, outline->tree->nodes[node].content);
-    if (mocra_select_is_blank(text.data, text.length)) return true;
+    const mocra_html_node *item = &outline->tree->nodes[node];
+    byte_span text = span_of(outline->tree, item->content);
+    if (item->is_space || mocra_select_is_blank(text.data, text.length)) return true;
     if (builder->block == NULL && !begin_block(builder)) return false;
     select_block *block = builder->block;
     const select_box *box = &outline->boxes[builder->box];
@@ -283,6 +284,7 @@ int mocra_select_outline_init(select_outline *outline, const mocra_html_tree *tr
         outline->boxes[0] = (select_box){0};
         builder->outline = outline;
         builder->classifier.hints = mocra_select_hints();
+        builder->classifier.source = tree->data;
         mocra_select_vocabulary_init(&builder->vocabulary, tree);
         mocra_select_read_head(outline, &builder->vocabulary);
         is_built = walk(builder);

@@ -4,6 +4,8 @@
 #include <endian.h>
 #include <string.h>
 
+#include "select_bytes.h"
+
 enum { REFERENCE_BYTES_MAX = 10, ELLIPSIS = 0x2026, CHUNK_BYTES = 64 };
 
 typedef uint8_t chunk __attribute__((vector_size(CHUNK_BYTES)));
@@ -156,15 +158,8 @@ __attribute__((noinline)) static size_t count_chunk(select_vocabulary *restrict 
 
 // Passes over ASCII white space and control characters, of which indentation has long runs.
 static inline size_t skip_spaces(const uint8_t *data, size_t at, size_t length) {
-    const uint64_t ones = 0x0101010101010101;
-    for (; length - at >= sizeof ones; at += sizeof ones) {
-        uint64_t bytes;
-        memcpy(&bytes, data + at, sizeof bytes);
-        uint64_t others = le64toh((((bytes & 0x7f * ones) + (0x7f - ' ') * ones) | bytes) & 0x80 * ones);
-        if (others != 0) return at + (size_t)__builtin_ctzll(others) / 8;
-    }
-    while (at < length && data[at] <= ' ') at++;
-    return at;
+    if (at == length || data[at] > ' ') return at;
+    return at + span_run((byte_span){data + at, length - at}, 0, ' ');
 }
 
 // Reads a word of a script with spaces, and returns where it ends.

@@ -121,10 +121,33 @@ const select_dictionary *mocra_select_topics(void) {
     return &topic_dictionary;
 }
 
+static bool is_small(uint8_t byte) {
+    return (uint8_t)(byte - 'a') < 26;
+}
+
+// The letters at the start, up to a capital that follows a small one.
+static size_t word_length(byte_span name) {
+    byte_lanes bytes = lanes_load(name.data, name.length);
+    uint32_t small = lanes_between(bytes, 'a', 'z'), letters = lanes_between(lanes_folded(bytes), 'a', 'z');
+    size_t length = (size_t)__builtin_ctz(~letters | (small << 1 & ~small));
+    if (length < BYTE_LANES) return length;
+    while (length < name.length && is_small(name.data[length] | (is_small(name.data[length - 1]) ? 0 : 0x20)))
+        length++;
+    return length;
+}
+
+// The dictionary's key for the first `length` letters.
+static uint64_t word_key(byte_span name, size_t length) {
+    uint64_t letters = lanes_word(name.data, name.length) | UINT64_C(0x2020202020202020);
+    return length < 8 ? letters & ~(UINT64_MAX << 8 * length) : letters;
+}
+
 // Names such as "postcontent" join words without a separator, so a long word is also matched by its ends.
-static uint64_t word_hints(const select_dictionary *hints, uint64_t head, uint64_t tail, size_t length) {
+static uint64_t word_hints(const select_dictionary *hints, const uint8_t *word, size_t length,
+                           uint64_t head) {
     uint64_t found = select_word_bit(hints, head);
     if (found != 0 || length < 7) return found;
+    uint64_t tail = length == 7 ? head << 8 : word_key((byte_span){word + length - 8, 8}, 8);
     for (unsigned size = 4; size < 8 && size + 3 <= length; size++) {
         found |= select_word_bit(hints, head & ((UINT64_C(1) << 8 * size) - 1));
         found |= select_word_bit(hints, tail >> (64 - 8 * size));
@@ -132,50 +155,49 @@ static uint64_t word_hints(const select_dictionary *hints, uint64_t head, uint64
     return found;
 }
 
-static uint64_t class_hints(const select_dictionary *hints, const uint8_t *name, size_t length) {
-    uint64_t found = 0, denied = 0;
-    for (size_t at = 0; at < length;) {
-        uint64_t head = 0, tail = 0;
-        size_t start = at;
-        for (bool was_lower = false; at < length; at++) {
-            uint64_t letter = name[at] | 0x20;
-            bool is_lower = letter == name[at];
-            if (letter < 'a' || letter > 'z' || (was_lower && !is_lower)) break;
-            if (at - start < 8) head |= letter << 8 * (at - start);
-            tail = tail >> 8 | letter << 56;
-            was_lower = is_lower;
-        }
-        if (at == start) at++;
-        if (at - start < 2) continue;
-        found |= word_hints(hints, head, tail, at - start) & ~denied;
-        // DataTables gives a table the class "no-footer".
-        denied = head == ('n' | 'o' << 8) ? UINT64_C(1) << HINT_BOTTOM : 0;
-    }
-    return found;
-}
-
-// A utility class, such as "text-secondary" or "md:overflow-hidden", sets a style and names no role.
+// A utility class, such as "text-secondary" or "overflow-hidden", sets a style and names no role.
 static bool is_utility(byte_span name) {
     static const char *const prefixes[] = {"bg-",       "border-",     "font-",     "justify-",
                                            "leading-",  "list-inline", "list-none", "list-unstyled",
                                            "overflow-", "text-"};
-    size_t start = 0;
-    for (size_t at = 0; at < name.length; at++) {
-        if (name.data[at] == '[') return true;
-        if (name.data[at] == ':') start = at + 1;
-    }
 #pragma unroll
     for (size_t index = 0; index < sizeof prefixes / sizeof *prefixes; index++)
-        if (span_starts(span_from(name, start), prefixes[index])) return true;
+        if ((name.data[0] | 0x20) == prefixes[index][0] && span_starts(name, prefixes[index])) return true;
     return false;
+}
+
+// Removes the class name at the start of a list, and returns its hints.
+static uint64_t take_class_hints(const select_dictionary *hints, byte_span *list) {
+    uint64_t found = 0, denied = 0;
+    // A utility class may follow variants, as in "md:overflow-hidden", or have its value in brackets.
+    byte_span rest = *list, after_variants = rest;
+    bool has_value = false;
+    while (rest.length > 0 && rest.data[0] > ' ') {
+        uint8_t byte = rest.data[0];
+        size_t length = is_small(byte | 0x20) ? word_length(rest) : 1;
+        if (length >= 2) {
+            uint64_t head = word_key(rest, length);
+            found |= word_hints(hints, rest.data, length, head) & ~denied;
+            // DataTables gives a table the class "no-footer".
+            denied = head == ('n' | 'o' << 8) ? UINT64_C(1) << HINT_BOTTOM : 0;
+            length += length < rest.length && rest.data[length] == '-';
+        }
+        rest = span_from(rest, length);
+        if (byte == ':') after_variants = rest;
+        has_value |= byte == '[';
+    }
+    *list = rest;
+    after_variants.length -= rest.length;
+    return found == 0 || has_value || (after_variants.length > 0 && is_utility(after_variants)) ? 0 : found;
 }
 
 uint64_t mocra_select_name_hints(const select_dictionary *hints, const uint8_t *name, size_t length) {
     uint64_t found = 0;
-    for (size_t start = 0, end = 0; start < length; start = ++end) {
-        while (end < length && name[end] > ' ') end++;
-        uint64_t own = class_hints(hints, name + start, end - start);
-        if (own != 0 && !is_utility((byte_span){name + start, end - start})) found |= own;
+    for (byte_span list = {name, length}; list.length > 0;) {
+        if (list.data[0] <= ' ')
+            list = span_from(list, list.length > 1 && list.data[1] > ' ' ? 1 : span_run(list, 0, ' '));
+        else
+            found |= take_class_hints(hints, &list);
     }
     return found;
 }

@@ -48,6 +48,8 @@ struct InlineWriter: ~Copyable {
     /// White space is collapsed, and a line feed is a hard break.
     private var text = TextBuffer()
     private var marks: [Mark] = []
+    /// Whether a mark is for emphasis or a code span, which depend on their neighbours.
+    private var hasDelimiters = false
     private var destinations = TextBuffer()
     /// The destination of the current link.
     private var link = TextBuffer()
@@ -100,7 +102,10 @@ struct InlineWriter: ~Copyable {
         startContent(isVerbatim: true)
         text.append("![")
         let alt = untrimmed.trimmed()
-        for at in alt.indices {
+        var start = 0
+        while case let at = alt.scan(from: start, for: { $0.specialInAlt }), at < alt.count {
+            text.append(alt.extracting(start..<at))
+            start = at + 1
             if alt[at] <= 0x20 || alt[at] == 0x7f {
                 if text.last != " " { text.append(" ") }
                 continue
@@ -116,6 +121,7 @@ struct InlineWriter: ~Copyable {
             if escapes { text.append("\\") }
             text.append(alt[at])
         }
+        text.append(alt.dropFirst(start))
         text.append("](")
         text.append(destination: url)
         text.append(")")
@@ -147,17 +153,19 @@ struct InlineWriter: ~Copyable {
     mutating func finish(in place: Place, to out: inout TextBuffer) {
         closeStyles(keeping: 0)
         if text.count > 0 {
-            if !marks.isEmpty { Self.fit(&marks, to: text, in: place) }
+            if hasDelimiters { Self.fit(&marks, to: text, in: place) }
             var renderer = InlineRenderer(text: text.span, place: place)
             renderer.write(marks.span, destinations: destinations.span, to: &out)
         }
         text.removeAll()
         destinations.removeAll()
         if !marks.isEmpty { marks.removeAll(keepingCapacity: true) }
+        hasDelimiters = false
         gap = false
         hasBreak = false
     }
 
+    @inline(__always)
     private mutating func closeStyles(keeping kept: Int) {
         while open.count > kept {
             let opener = open.pop()
@@ -177,6 +185,7 @@ struct InlineWriter: ~Copyable {
             destinations.append(contentsOf: link)
             isLinkNew = false
         }
+        if style.isDelimiter || style == .code { hasDelimiters = true }
         open.push(marks.count)
         marks.append(mark)
     }
@@ -228,7 +237,7 @@ struct InlineWriter: ~Copyable {
                 kept += 1
             }
         }
-        marks.removeLast(marks.count - kept)
+        if kept < marks.count { marks.removeLast(marks.count - kept) }
     }
 }
 
@@ -236,7 +245,7 @@ extension TextBuffer {
     fileprivate mutating func append(destination url: Bytes) {
         var isBalanced: Bool?
         var start = 0
-        while case let at = specialInDestination.firstIndex(in: url, from: start), at < url.count {
+        while case let at = url.scan(from: start, for: { $0.specialInDestination }), at < url.count {
             append(url.extracting(start..<at))
             start = at + 1
             switch url[at] {
@@ -265,4 +274,17 @@ extension Span<UInt8> {
     }
 }
 
-private let specialInDestination = ByteSet { $0.isSpace || $0.isOne(of: "<>\\`|\u{7f}()&") }
+extension Lanes {
+    @inline(__always)
+    fileprivate var specialInDestination: UInt16 {
+        let brackets = equal("<") | equal(">") | between("(", ")")
+        return spaces | brackets | equal("\\") | equal("`") | equal("|") | equal("&") | equal(0x7f)
+    }
+
+    /// Also spaces, unless they are single.
+    @inline(__always)
+    fileprivate var specialInAlt: UInt16 {
+        let markup = between("[", "`") | equal("*") | equal("<") | equal("&") | between(0x7e, 0x7f)
+        return markup | between(0, 0x1f) | equal(" ") & (spaces &<< 1 | 1)
+    }
+}

@@ -40,7 +40,7 @@ struct MarkdownWriter: Visitor, ~Copyable, ~Escapable {
         let facts = page[node]
         switch facts.role {
         case .skip: break
-        case .text: add(text: node, facts)
+        case .text: if facts.isOnlyGap { line.gap = true } else { add(text: node, facts) }
         case .icon: add(label: page.label(of: node))
         case .player: add(player: node)
         case .image: add(image: node)
@@ -325,6 +325,7 @@ extension MarkdownWriter {
 
 extension Style {
     /// The style that an element gives its text.
+    @inline(__always)
     fileprivate init?(of facts: Facts) {
         switch facts.role {
         case .strong, .term: self = .strong

@@ -1,10 +1,54 @@
 /// Finds a missing author and date in the visible page. A candidate scores by its markup and by its distance
 /// from the headline.
 struct BylineSearch: ~Escapable {
-    private struct Finding {
-        /// The score of a fact that the page declares.
+    /// How far each kind of evidence is trusted, before its penalties.
+    private enum Score {
+        /// A fact that the page declares.
         static let settled = 1000
+        /// An attribute of an element that is marked as a date. No candidate has more.
+        static let dateAttribute = 115
+        /// The text of such an element.
+        static let dateElement = 110
+        /// `rel` or `itemprop` says "author". No author has more.
+        static let authorProperty = 110
+        /// A link to an author's page, or a class such as "author-name".
+        static let authorName = 105
+        /// A name after a word such as "by", or a date in a short text.
+        static let text = 100
+        /// A class such as "byline".
+        static let authorClass = 95
+        /// A link to a user's profile.
+        static let profileLink = 85
+        /// A date in a text of over `shortTextBytesMax`.
+        static let longText = 70
+        /// What a candidate has to exceed: always, and where the site declares itself as the author.
+        static let floor = 30
+        static let siteAsAuthor = 85
+        /// What an author needs on a page without a date.
+        static let undatedAuthorMin = 88
+    }
 
+    private enum Penalty {
+        /// Up to this distance from the headline, each text costs one point.
+        static let nearMax = 40
+        /// Far after the headline, only a clearly marked author or date counts. Far before it, none does.
+        static let farAfter = 60
+        static let farBefore = 100
+        /// How many times a text before the headline counts.
+        static let beforeFactor = 4
+        /// A date that is not said to be the publication's, and one that is said to be a change's.
+        static let unlabelledDate = 10
+        static let modifiedDate = 25
+    }
+
+    /// What an attribute says about its element.
+    private struct Marking: BitwiseCopyable {
+        /// The score of an author in it, or 0.
+        var author = 0
+        var isDate = false
+    }
+
+    private struct Finding {
         var value: [UInt8] = []
         var score: Int
         /// Each candidate's text is read, so their number is limited.
@@ -18,6 +62,8 @@ struct BylineSearch: ~Escapable {
     }
 
     private static let textBytesMax = 120
+    private static let shortTextBytesMax = 60
+    private static let labelBytesMax = 30
     private static let nameWordsMax = 8
     /// The search ends this many texts after the headline.
     private static let distanceMax = 600
@@ -26,7 +72,8 @@ struct BylineSearch: ~Escapable {
     private let language: Bytes
     private let isMonthFirst: Bool
     /// Whether a tag may mark an author or a date.
-    private let markers: PageTree.TagCache<Bool>
+    private let markers: PageTree.MarkupCache<Bool>
+    private let classes: PageTree.MarkupCache<Marking>
     /// What the distance from the headline takes off a candidate's score.
     private var penalty = 0
     private var author: Finding
@@ -41,16 +88,17 @@ struct BylineSearch: ~Escapable {
         // A site that names itself as the author of every page may still credit someone in a byline.
         let isSite = facts.rank(of: .author) <= .tag && site.isNamed(by: declared.span)
         let isDated = facts.rank(of: .published) > .missing
-        let author = Finding(score: isSite ? 85 : facts.rank(of: .author) > .weak ? Finding.settled : 30)
-        if author.score == Finding.settled, isDated { return }
+        let isCredited = facts.rank(of: .author) > .weak
+        let author = Finding(score: isSite ? Score.siteAsAuthor : isCredited ? Score.settled : Score.floor)
+        if author.score == Score.settled, isDated { return }
         var search = BylineSearch(
             tree, language: language.span, isMonthFirst: facts.isMonthFirst, author: author,
-            date: Finding(score: isDated ? Finding.settled : 30))
+            date: Finding(score: isDated ? Score.settled : Score.floor))
         search.read(around: tree.textCount(before: heading, keep: keep), isHeading: heading != nil)
         let name = search.author.value
         let date = search.date.value
         // Without a date, a name far from the headline is more often a reviewer's or the author of a teaser.
-        if isDated || !date.isEmpty || search.author.score >= 88 {
+        if isDated || !date.isEmpty || search.author.score >= Score.undatedAuthorMin {
             facts.offer(name.span, as: .author, .definitive)
         }
         facts.offer(date.span, as: .published, .tag)
@@ -63,20 +111,22 @@ struct BylineSearch: ~Escapable {
         self.isMonthFirst = isMonthFirst
         self.author = author
         self.date = date
-        markers = PageTree.TagCache(for: tree, repeating: false)
+        markers = PageTree.MarkupCache(for: tree, repeating: false)
+        classes = PageTree.MarkupCache(for: tree, repeating: Marking())
     }
 
     /// Positions count the visible texts.
     private mutating func read(around anchor: Int, isHeading: Bool) {
+        let beforeFactor = isHeading ? Penalty.beforeFactor : 1
         var position = 0
         var label = Bytes()
         var node: Node = 0
         while let next = tree.nextVisible(after: node) {
             node = next
-            let distance = position >= anchor ? position - anchor : (anchor - position) * (isHeading ? 4 : 1)
-            // Far after the headline, only a clearly marked author or date counts.
-            penalty = distance <= 40 ? distance : position > anchor ? 60 : 100
-            let isOpen = 115 - penalty > min(author.score, date.score)
+            let distance = position >= anchor ? position - anchor : (anchor - position) * beforeFactor
+            let far = position > anchor ? Penalty.farAfter : Penalty.farBefore
+            penalty = distance <= Penalty.nearMax ? distance : far
+            let isOpen = Score.dateAttribute - penalty > min(author.score, date.score)
             if position > anchor, !isOpen || distance > Self.distanceMax { return }
             guard tree[node].isText else {
                 if isOpen { read(element: node, isRepeatable: position >= anchor) }
@@ -104,19 +154,14 @@ struct BylineSearch: ~Escapable {
 
     /// Returns whether the tag may mark an author or a date.
     private mutating func read(element node: Node) -> Bool {
+        let seeksAuthor = Score.authorProperty - penalty > author.score
         var strength = 0
         var isDate = tree.source(node).equals("time")
         var attribute = tree.attributes(of: node)
         while attribute.advance() {
-            let name = attribute.name
-            let value = attribute.value
-            if 110 - penalty > author.score { strength = max(strength, Self.authorStrength(of: name, value)) }
-            if name.equals("datetime") { isDate = true }
-            if name.equals(anyOf: ["class", "itemprop"]),
-                value.contains(anyOf: ["date", "publish", "timestamp", "posted"])
-            {
-                isDate = true
-            }
+            let marking = marking(of: attribute, seeksAuthor: seeksAuthor)
+            if seeksAuthor { strength = max(strength, marking.author) }
+            if marking.isDate { isDate = true }
         }
         guard strength > 0 || isDate else { return false }
         let tag = tree[node].tag
@@ -124,43 +169,68 @@ struct BylineSearch: ~Escapable {
         if tag == .body || tag == .article || tag == .main { return true }
         // The anchor of a section or of a documented name, such as "StreamWriter", repeats its title.
         if !isDate, tag == .section || tag == .dt || tag.headingLevel != nil,
-            Self.authorStrength(of: Bytes("class"), tree.attribute("class", of: node)) == 0,
+            Self.authorScore(ofName: tree.attribute("class", of: node)) == 0,
             tree.attribute("itemprop", of: node).isEmpty
         {
             return true
         }
         if strength > 0, author.admits(strength - penalty) { read(authorIn: node, strength: strength) }
-        guard isDate, date.admits(115 - penalty) else { return true }
+        guard isDate, date.admits(Score.dateAttribute - penalty) else { return true }
         let holders: [_ of StaticString] = ["datetime", "content", "title"]
         for index in holders.indices {
             let value = ShortText(value: tree.attribute(holders[index], of: node))
-            if offer(date: value.span, context: tree.markup(node), strength: 115) { return true }
+            if offer(date: value.span, context: tree.markup(node), strength: Score.dateAttribute) {
+                return true
+            }
         }
         let text = ShortText(node, in: tree)
-        _ = offer(date: text.span, context: tree.markup(node), strength: 110)
+        _ = offer(date: text.span, context: tree.markup(node), strength: Score.dateElement)
         return true
     }
 
-    private static func authorStrength(of name: Bytes, _ value: Bytes) -> Int {
-        switch name {
-        case "itemprop", "rel": return value.contains("author") ? 110 : 0
-        case "href":
-            guard
-                value.contains(anyOf: [
-                    "/author/", "/authors/", "/user/", "/users/", "/member", "/profile/", "/profile.", "/u/",
-                ]),
-                !value.contains(anyOf: ["youtube", "bsky", "login", "sign", "regist", "account", "password"])
-            else { return 0 }
-            return value.contains("/author") ? 105 : 85
-        case "class", "id", "data-testid":
-            guard value.contains(anyOf: ["author", "byline", "username", "user-name", "writer"]),
-                !value.contains("authori")
-            else { return 0 }
+    @inline(__always)
+    private mutating func marking(of attribute: PageTree.Attributes, seeksAuthor: Bool) -> Marking {
+        let value = attribute.value
+        switch attribute.name {
+        case "class":
+            return classes.value(of: attribute, in: tree) {
+                Marking(author: Self.authorScore(ofName: $0), isDate: Self.namesDate($0))
+            }
+        case "datetime": return Marking(isDate: true)
+        case "itemprop":
+            return Marking(
+                author: value.contains("author") ? Score.authorProperty : 0, isDate: Self.namesDate(value))
+        case _ where !seeksAuthor: return Marking()
+        case "rel": return Marking(author: value.contains("author") ? Score.authorProperty : 0)
+        case "href": return Marking(author: Self.authorScore(ofLink: value))
+        case "data-testid": return Marking(author: Self.authorScore(ofName: value))
+        case "id":
+            let score = Self.authorScore(ofName: value)
             // An identifier with a dot or colon names something in a program.
-            if name.equals("id"), value.contains(anyOf: [".", ":", "writer"]) { return 0 }
-            return value.contains("name") ? 105 : 95
-        default: return 0
+            return Marking(author: score > 0 && !value.contains(anyOf: [".", ":", "writer"]) ? score : 0)
+        default: return Marking()
         }
+    }
+
+    private static func namesDate(_ name: Bytes) -> Bool {
+        name.contains(anyOf: ["date", "publish", "timestamp", "posted"])
+    }
+
+    private static func authorScore(ofName name: Bytes) -> Int {
+        guard name.contains(anyOf: ["author", "byline", "username", "user-name", "writer"]),
+            !name.contains("authori")
+        else { return 0 }
+        return name.contains("name") ? Score.authorName : Score.authorClass
+    }
+
+    private static func authorScore(ofLink url: Bytes) -> Int {
+        guard
+            url.contains(anyOf: [
+                "/author/", "/authors/", "/user/", "/users/", "/member", "/profile/", "/profile.", "/u/",
+            ]),
+            !url.contains(anyOf: ["youtube", "bsky", "login", "sign", "regist", "account", "password"])
+        else { return 0 }
+        return url.contains("/author") ? Score.authorName : Score.profileLink
     }
 
     /// An element about an author may have a job title or biography too, so its parts are tried in order: the
@@ -188,23 +258,24 @@ struct BylineSearch: ~Escapable {
 
     /// `previous` is the text before, which may say what this one is.
     private mutating func read(_ text: Bytes, of node: Node, after previous: Bytes) {
-        let label = previous.count > 30 ? Bytes() : previous.trimmed(of: " :")
-        if 100 - penalty > author.score {
+        let label = previous.count > Self.labelBytesMax ? Bytes() : previous.trimmed(of: " :")
+        if Score.text - penalty > author.score {
             let lead = text.leadLength(language: language)
             let isLed = lead > 0 && lead < text.count && !text[lead].isSmallLetter
             let followsLead = !label.isEmpty && label.leadLength(language: language) == label.count
-            if isLed || followsLead, author.admits(100 - penalty), !tree.isMidSentence(node) {
+            if isLed || followsLead, author.admits(Score.text - penalty), !tree.isMidSentence(node) {
                 let decoded = ShortText(node, in: tree)
                 let names = decoded.span.dropFirst(isLed ? decoded.span.leadLength(language: language) : 0)
                     .authorNames()
-                if names.readsAsName { _ = offer(author: names, strength: 100) }
+                if names.readsAsName { _ = offer(author: names, strength: Score.text) }
             }
         }
         guard text.hasYear, !tree.isMidSentence(node), !tree.showsServerTime(node, label: label),
-            date.admits(100 - penalty)
+            date.admits(Score.text - penalty)
         else { return }
         let decoded = ShortText(node, in: tree)
-        _ = offer(date: decoded.span, context: label, strength: text.count > 60 ? 70 : 100)
+        let strength = text.count > Self.shortTextBytesMax ? Score.longText : Score.text
+        _ = offer(date: decoded.span, context: label, strength: strength)
     }
 
     /// Returns whether the text has a name.
@@ -226,7 +297,8 @@ struct BylineSearch: ~Escapable {
         else { return false }
         var score = strength - penalty
         if !mentions(["publish", "posted", "creat", "发布", "发表"]) {
-            score -= mentions(["updat", "modif", "edited", "更新"]) ? 25 : 10
+            let isChange = mentions(["updat", "modif", "edited", "更新"])
+            score -= isChange ? Penalty.modifiedDate : Penalty.unlabelledDate
         }
         if score > date.score {
             date.value = found.text
@@ -283,7 +355,8 @@ extension PageTree {
     fileprivate func nextVisible(after node: Node) -> Node? {
         let skips =
             !self[node].isText && (self[node].tag == .nav || isOpaque(node) || source(node).equals("label"))
-        let next = skips ? next(skipping: node) : next(after: node)
+        var next = skips ? next(skipping: node) : next(after: node)
+        while self[next].isSpace { next = self.next(skipping: next) }
         return next == 0 ? nil : next
     }
 
@@ -356,9 +429,7 @@ extension Span<UInt8> {
     }
 
     fileprivate var hasYear: Bool {
-        indices.dropFirst().contains {
-            (self[$0] == "0" && self[$0 - 1] == "2") || (self[$0] == "9" && self[$0 - 1] == "1")
-        }
+        contains(anyOf: ["20", "19"])
     }
 
     @_lifetime(copy self)

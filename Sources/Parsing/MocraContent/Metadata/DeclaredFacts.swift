@@ -26,22 +26,29 @@ struct DeclaredFacts {
     }
 
     init(_ tree: PageTree) {
-        for node in 1..<Node(tree.count) where tree[node].isHTMLElement {
-            switch tree[node].tag {
-            case .meta: read(meta: node, in: tree)
-            case .html:
-                var language = ShortText(value: tree.attribute("lang", of: node))
-                if language.span.isEmpty { language = ShortText(value: tree.attribute("xml:lang", of: node)) }
-                offer(language, as: .language, .definitive)
-            case .title where rank(of: .title) == .missing: offer(ShortText(node, in: tree), as: .title, .tag)
-            case .link where tree.attribute("rel", of: node).equals("canonical"):
-                offer(ShortText(value: tree.attribute("href", of: node)), as: .canonical, .definitive)
-            case .script where tree[tree[node].firstChild].isText:
-                let type = tree.attribute("type", of: node)
-                guard type.hasPrefix("application/ld"), type.contains("json") else { continue }
-                LinkedDataReader.read(tree.source(tree[node].firstChild), into: &self)
-            default: break
-            }
+        func mayDeclare(_ tag: Tag) -> Bool {
+            tag == .meta || tag == .link || tag == .script || tag == .title || tag == .html
+        }
+        tree.forEach(where: mayDeclare) { if tree[$0].isHTMLElement { read($0, in: tree) } }
+    }
+
+    @inline(never)
+    private mutating func read(_ node: Node, in tree: PageTree) {
+        switch tree[node].tag {
+        case .meta: read(meta: node, in: tree)
+        case .html:
+            var language = ShortText(value: tree.attribute("lang", of: node))
+            if language.span.isEmpty { language = ShortText(value: tree.attribute("xml:lang", of: node)) }
+            offer(language, as: .language, .definitive)
+        case .title where rank(of: .title) == .missing: offer(ShortText(node, in: tree), as: .title, .tag)
+        case .link where rank(of: .canonical) < .definitive:
+            guard tree.attribute("rel", of: node).equals("canonical") else { return }
+            offer(ShortText(value: tree.attribute("href", of: node)), as: .canonical, .definitive)
+        case .script where tree[tree[node].firstChild].isText:
+            let type = tree.attribute("type", of: node)
+            guard type.hasPrefix("application/ld"), type.contains("json") else { return }
+            LinkedDataReader.read(tree.source(tree[node].firstChild), into: &self)
+        default: break
         }
     }
 

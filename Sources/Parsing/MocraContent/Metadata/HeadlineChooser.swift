@@ -53,12 +53,9 @@ struct HeadlineChooser: ~Escapable {
         if !shortTitle.isEmpty, declared.isEmpty || site.isNamed(by: declared) { declared = shortTitle }
         var headings: [Node] = []
         var hasMain = false
-        for node in 1..<Node(tree.count) {
-            if tree[node].tag.headingLevel ?? 6 <= 3 {
-                headings.append(node)
-            } else if tree[node].tag == .main {
-                hasMain = true
-            }
+        func isWanted(_ tag: Tag) -> Bool { tag.headingLevel ?? 6 <= 3 || tag == .main }
+        tree.forEach(where: isWanted) { node in
+            if tree[node].tag == .main { hasMain = true } else { headings.append(node) }
         }
         let best =
             headingBelowSiteName(among: headings).map { (node: $0, score: Int.max) }

@@ -43,17 +43,22 @@ struct ShortText: ~Copyable {
     mutating func append(_ text: Bytes) {
         var at = 0
         while at < text.count, !isCut {
-            let word = text.dropFirst(at).prefix { $0 &- 0x21 < 0x5e }
+            let word = text.extracting(at..<text.scan(from: at) { ~$0.between(0x21, 0x7e) })
             if !word.isEmpty, buffer.count + 2 + word.count <= Self.bytesMax {
                 add(word)
                 at += word.count
+                continue
+            }
+            if text[at].isSpace {
+                hasGap = true
+                at = text.scan(from: at) { ~$0.spaces }
                 continue
             }
             let (code, length) = text.character(at: at) ?? (0xfffd, 1)
             let character = code == 0xfffd ? Bytes("\u{fffd}") : text.extracting(at..<at + length)
             at += length
             switch code {
-            case ...0x20, 0x7f...0xa0, 0x2000...0x200b, 0x2028, 0x2029, 0x202f, 0x3000, 0xfeff: hasGap = true
+            case 0x7f...0xa0, 0x2000...0x200b, 0x2028, 0x2029, 0x202f, 0x3000, 0xfeff: hasGap = true
             case _ where buffer.count + 1 + character.count > Self.bytesMax: isCut = true
             default: add(character)
             }
@@ -130,11 +135,16 @@ extension Span<UInt8> {
         var hash: UInt32 = 0
         var isInWord = false
         for at in indices {
-            let byte = self[at].lowercased
+            let byte = self[at]
+            if byte.isLetter {
+                hash = (hash &+ UInt32(byte | 0x20)) &* 0x9e37_79b1
+                isInWord = true
+                continue
+            }
             // Lead bytes 0xc2 and 0xe2 begin punctuation and symbols, and 0xe3 to 0xe9 kana and Han.
             let isLetter =
                 byte < 0x80
-                ? byte.isSmallLetter || byte.isDigit
+                ? byte.isDigit
                 : byte.isContinuation ? isInWord : byte >= 0xc3 && byte != 0xe2 && byte < 0xef
             if isInWord, !isLetter || byte &- 0xe3 <= 6 {
                 body(hash)

@@ -66,18 +66,22 @@ extension Span<UInt8> {
     }
 
     @_lifetime(copy self)
-    func trimmed() -> Bytes { drop { $0.isSpace }.dropLast { $0.isSpace } }
+    func trimmed() -> Bytes { dropFirst(spacesLength).dropLast { $0.isSpace } }
+
+    /// The number of spaces and control characters at the start. Indentation has long runs of them.
+    @inline(__always)
+    private var spacesLength: Int { first.isSpace ? scan { ~$0.spaces } : 0 }
 
     @_lifetime(copy self)
     func trimmed(of set: StaticString) -> Bytes { drop { $0.isOne(of: set) }.dropLast { $0.isOne(of: set) } }
 
-    var isAllSpace: Bool { firstIndex { !$0.isSpace } == nil }
+    var isAllSpace: Bool { spacesLength == count }
 
     /// Removes the next word from a list that white space separates. Empty at the end.
     @inline(__always) @_lifetime(copy self)
     mutating func takeWord() -> Bytes {
         let rest = drop { $0.isSpace }
-        let word = rest.prefix { !$0.isSpace }
+        let word = rest.prefix(rest.scan { $0.spaces })
         self = rest.dropFirst(word.count)
         return word
     }
@@ -107,12 +111,12 @@ extension Span<UInt8> {
 
     @inline(__always)
     func equals(_ word: StaticString) -> Bool {
-        count == word.utf8CodeUnitCount && hasPrefix(word)
+        count == word.utf8CodeUnitCount && has(Bytes(word), at: 0)
     }
 
     @inline(__always)
     func hasPrefix(_ word: StaticString, at start: Int = 0) -> Bool {
-        self[orZero: start].lowercased == Bytes(word).first && matches(Bytes(word), at: start)
+        self[orZero: start] | 0x20 == Bytes(word).first | 0x20 && matches(Bytes(word), at: start)
     }
 
     func hasSuffix(_ word: StaticString) -> Bool { suffix(word.utf8CodeUnitCount).equals(word) }
@@ -137,17 +141,22 @@ extension Span<UInt8> {
 
     @inline(__always)
     func contains<let n: Int>(anyOf words: [n of StaticString]) -> Bool {
-        // A bit for the low six bits of each word's first byte, in lower case. Most bytes fail this one test.
-        var starts: UInt64 = 0
-        for index in 0..<n { starts |= 1 &<< UInt64(Bytes(words[index]).first | 0x20) }
-        for at in indices where starts &>> UInt64(self[at] | 0x20) & 1 != 0 {
-            let first: UInt8 = self[at] | 0x20
-            let second: UInt8 = self[orZero: at &+ 1] | 0x20
+        // Most positions differ from every word in their first two bytes.
+        var start = 0
+        while start < count {
+            let lanes = Lanes(self, at: start).folded
+            var candidates: UInt16 = 0
             for index in 0..<n {
                 let word = Bytes(words[index])
-                guard first == word.first | 0x20, word.count < 2 || second == word[1] | 0x20 else { continue }
-                if matches(word, at: at) { return true }
+                let seconds = word.count < 2 ? .max : lanes.equal(word[1] | 0x20) &>> 1
+                candidates |= lanes.equal(word.first | 0x20) & seconds
             }
+            while candidates != 0 {
+                let at = start &+ candidates.trailingZeroBitCount
+                for index in 0..<n where hasPrefix(words[index], at: at) { return true }
+                candidates &= candidates &- 1
+            }
+            start &+= Lanes.count &- 1
         }
         return false
     }
@@ -157,16 +166,16 @@ extension Span<UInt8> {
         guard !word.isEmpty, count >= word.count else { return nil }
         let starts = dropLast(word.count - 1)
         let first = word[0] | 0x20
-        for at in starts.indices where starts[at] | 0x20 == first && matches(word, at: at) { return at }
+        var at = 0
+        while case let next = starts.scan(from: at, for: { $0.folded.equal(first) }), next < starts.count {
+            if matches(word, at: next) { return next }
+            at = next &+ 1
+        }
         return nil
     }
 
     @inline(never)
-    private func matches(_ word: Bytes, at start: Int) -> Bool {
-        guard count &- start >= word.count else { return false }
-        for at in word.indices where self[start &+ at].lowercased != word[at] { return false }
-        return true
-    }
+    private func matches(_ word: Bytes, at start: Int) -> Bool { has(word, at: start) }
 }
 
 // MARK: Characters
@@ -217,7 +226,9 @@ extension Span<UInt8> {
     /// space.
     @inline(__always) @_lifetime(copy self)
     func droppingBlanks(gap: inout Bool) -> Bytes {
-        var start = 0
+        if first &- 0x21 < 0x5e { return self }
+        var start = scan { ~($0.equal(" ") | $0.between("\t", "\r")) }
+        if start > 0 { gap = true }
         while start < count, case let blank = blank(at: start), blank.length > 0 {
             if blank.isSpace { gap = true }
             start &+= blank.length
@@ -229,26 +240,6 @@ extension Span<UInt8> {
     func droppingBlanks() -> Bytes {
         var gap = false
         return droppingBlanks(gap: &gap)
-    }
-}
-
-/// A set of bytes, for scanning text.
-struct ByteSet {
-    private let members: [256 of Bool]
-
-    init(_ isMember: (UInt8) -> Bool) { members = .init { isMember(UInt8($0)) } }
-
-    /// The position of the first member in a text, or the text's length.
-    func firstIndex(in text: Bytes, from start: Int) -> Int {
-        let members = members.span
-        var rest = text.dropFirst(start)
-        // Members are rare, so four bytes share one test of the length.
-        while rest.count >= 4, !members[Int(rest[0])], !members[Int(rest[1])], !members[Int(rest[2])],
-            !members[Int(rest[3])]
-        {
-            rest = rest.dropFirst(4)
-        }
-        return max(start, text.count &- rest.count) &+ rest.length { !members[Int($0)] }
     }
 }
 

@@ -3,6 +3,8 @@ package import CMocraHTML
 
 /// The index of a node. 0 is the document, which is never a child or a sibling: in those links it means none.
 package typealias Node = UInt32
+/// A part of a page's source.
+typealias SourceRange = mocra_html_range
 
 /// A parsed page, to select from, to write and to read metadata from. Every access to it checks its bounds.
 @safe package struct PageTree: ~Escapable {
@@ -50,6 +52,18 @@ package typealias Node = UInt32
         return node == root ? 0 : self[node].next
     }
 
+    /// Calls `body` with each node that has a wanted tag, in the order of their indices.
+    @inline(__always)
+    func forEach(where isWanted: (Tag) -> Bool, _ body: (Node) -> Void) {
+        var index = 0
+        while true {
+            while index < nodes.count, !isWanted(NodeLinks(nodes[index]).tag) { index &+= 1 }
+            guard index < nodes.count else { return }
+            body(Node(truncatingIfNeeded: index))
+            index &+= 1
+        }
+    }
+
     @_lifetime(copy self)
     func children(of node: Node) -> Siblings { Siblings(nodes: nodes, pending: self[node].firstChild) }
 
@@ -62,7 +76,9 @@ package typealias Node = UInt32
     func markup(_ node: Node) -> Bytes { source(nodes[Int(node)].attributes) }
 
     /// Whether a node is a text of white space alone.
-    func isBlank(_ node: Node) -> Bool { self[node].isText && source(node).isAllSpace }
+    func isBlank(_ node: Node) -> Bool {
+        self[node].isSpace || (self[node].isText && source(node).isAllSpace)
+    }
 
     /// A text with its character references decoded.
     @_lifetime(copy self)
@@ -100,7 +116,7 @@ package typealias Node = UInt32
 
     /// The parser's ranges lie within the source.
     @inline(__always) @_lifetime(copy self)
-    fileprivate func source(_ range: mocra_html_range) -> Bytes {
+    func source(_ range: SourceRange) -> Bytes {
         guard range.end > range.start else { return Bytes() }
         let start = unsafe data.unsafelyUnwrapped + Int(range.start)
         return unsafe Bytes(unsafe: UnsafeBufferPointer(start: start, count: Int(range.end &- range.start)))
@@ -169,6 +185,7 @@ extension PageTree {
 
         var name: Bytes { @_lifetime(copy self) get { tree.source(current.name) } }
         var value: Bytes { @_lifetime(copy self) get { tree.source(current.value) } }
+        var valueRange: SourceRange { current.value }
 
         @inline(__always)
         mutating func advance() -> Bool {
@@ -196,28 +213,42 @@ extension PageTree {
         )
     }
 
-    /// Pages repeat their start tags, so a pass can reuse what it has read from an earlier one.
-    struct TagCache<Value: BitwiseCopyable>: ~Escapable {
-        private let tags: Table<mocra_html_range>
+    /// Pages repeat their start tags and class names, so a pass can reuse what it has read from earlier ones.
+    /// A cache holds one of the two.
+    struct MarkupCache<Value: BitwiseCopyable>: ~Escapable {
+        private let keys: Table<SourceRange>
         let values: Table<Value>
 
         @_lifetime(copy tree)
         init(for tree: PageTree, repeating value: Value) {
-            tags = tree.table(repeating: mocra_html_range(), count: Int(TAG_CACHE_SLOTS))
-            values = tree.table(repeating: value, count: Int(TAG_CACHE_SLOTS) + 1)
+            keys = tree.table(repeating: SourceRange(), count: Int(MARKUP_CACHE_SLOTS))
+            values = tree.table(repeating: value, count: Int(MARKUP_CACHE_SLOTS) + 1)
         }
 
         /// An element's index in `values`. Unless an identical tag has filled that, the caller must.
         @inline(__always)
         func slot(of node: Node, in tree: PageTree) -> (index: Int, isFilled: Bool) {
             precondition(node < tree.count)
-            var slot: UInt32 = 0
-            let isFilled = unsafe tags.withAddress {
-                unsafe tag_cache_find(
-                    UnsafeMutableRawPointer($0).assumingMemoryBound(to: tag_cache.self), tree.base, node,
-                    &slot)
+            return unsafe slot { unsafe markup_cache_find_tag($0, tree.base, node) }
+        }
+
+        /// What `read` returns for an attribute's value, or has returned for an identical one.
+        @inline(__always)
+        func value(of attribute: Attributes, in tree: PageTree, read: (Bytes) -> Value) -> Value {
+            let key = attribute.valueRange
+            let slot = unsafe slot { unsafe markup_cache_find($0, tree.data, key) }
+            if !slot.isFilled { values[slot.index] = read(tree.source(key)) }
+            return values[slot.index]
+        }
+
+        @inline(__always)
+        private func slot(_ find: (UnsafeMutablePointer<markup_cache>) -> markup_slot) -> (
+            index: Int, isFilled: Bool
+        ) {
+            let slot = unsafe keys.withAddress {
+                unsafe find(UnsafeMutableRawPointer($0).assumingMemoryBound(to: markup_cache.self))
             }
-            return (Int(slot), isFilled)
+            return (Int(slot.index), slot.is_filled)
         }
     }
 }
@@ -236,6 +267,8 @@ struct NodeLinks {
     var hasOneChild: Bool { firstChild != 0 && firstChild == lastChild }
     var tag: Tag { Tag(mocra_html_element(UInt32(node.element))) }
     var isText: Bool { node.is_text }
+    /// A text is known to be white space alone.
+    var isSpace: Bool { node.is_space }
     var isHTMLElement: Bool { !isText && node.space == MOCRA_HTML_SPACE_HTML.rawValue }
     var hasAttributes: Bool { node.attributes.start < node.attributes.end }
     /// How a text is decoded.

@@ -104,26 +104,14 @@ extension TextBuffer {
     /// Appends text with each run of white space as one space, and without control characters. No space is
     /// written at either end: `gap` carries it to the next call, and an empty buffer drops it.
     mutating func append(collapsing text: Bytes, gap: inout Bool) {
-        var at = 0
-        while at < text.count {
-            let blank = text.blank(at: at)
-            if blank.length > 0 {
-                gap = gap || blank.isSpace
-                at += blank.length
-                continue
-            }
+        var rest = text.droppingBlanks(gap: &gap)
+        while !rest.isEmpty {
             if gap, count > 0 { append(0x20) }
             gap = false
-            let start = at
-            repeat {
-                while text.count - at > 16, case let length = text.collapsedLength(at: at), length > 0 {
-                    at += length
-                }
-                // Neither printable ASCII nor a continuation byte starts a blank.
-                repeat { at += 1 } while at < text.count && text[at] &- 0x21 < 0x9f && text[at] != 0x7f
-                if text.count - at > 1, text[at] == " ", text[at + 1] &- 0x21 < 0x5e { at += 1 }
-            } while at < text.count && text.blank(at: at).length == 0
-            append(text.extracting(start..<at))
+            let length = rest.collapsedLength
+            append(rest.prefix(length))
+            guard length < rest.count else { return }
+            rest = rest.dropFirst(length).droppingBlanks(gap: &gap)
         }
     }
 
@@ -135,7 +123,12 @@ extension TextBuffer {
     /// Appends the text of HTML, or the value of an attribute.
     mutating func append(escaping text: Bytes, isAttribute: Bool = false) {
         var start = 0
-        for at in text.indices where text[at] <= 0x3e {
+        var at = -1
+        while true {
+            at = text.scan(from: at &+ 1) {
+                $0.equal("&") | $0.equal("<") | $0.equal(">") | $0.equal("\"") | $0.between(0, 0x1f)
+            }
+            guard at < text.count else { break }
             let escape: StaticString
             switch text[at] {
             case "&": escape = "&amp;"
@@ -168,18 +161,27 @@ extension TextBuffer {
 }
 
 extension Span<UInt8> {
-    /// If 17 bytes are printable ASCII with single spaces, how many can be copied unchanged. Otherwise 0.
+    /// How much of a text that starts with no blank can be copied unchanged: up to the first blank other than
+    /// a single space between two words.
     @inline(__always)
-    fileprivate func collapsedLength(at start: Int) -> Int {
-        let window = extracting(start..<start + 17)
-        // LLVM turns this loop into vector code. The same test with `SIMD16` masks runs lane by lane.
-        var others: UInt8 = 0
-        for lane in 0..<16 {
-            let own = window[lane]
-            let next = window[lane + 1]
-            others |=
-                (own &- 0x20 > 0x5e ? 1 : 0) | (next &- 0x20 > 0x5e ? 1 : 0) | (own | next == 0x20 ? 1 : 0)
+    fileprivate var collapsedLength: Int {
+        var at = 0
+        while at < count {
+            let lanes = Lanes(self, at: at)
+            let spaces = lanes.equal(" ")
+            let controls = lanes.between(0, 0x1f) | lanes.equal(0x7f)
+            let leads = lanes.equal(0xc2) | lanes.between(0xe1, 0xe3) | lanes.equal(0xef)
+            // The last lane only shows what follows a space in the one before it.
+            let stops = (controls | leads | spaces & (spaces | controls | leads) &>> 1) & 0x7fff
+            guard stops != 0 else {
+                at &+= Lanes.count &- 1
+                continue
+            }
+            at &+= stops.trailingZeroBitCount
+            guard at < count, blank(at: at).length == 0 else { break }
+            // Punctuation and kana share their first bytes with blanks, and come in runs.
+            repeat { at &+= 1 } while at < count && self[at] >= 0x80 && blank(at: at).length == 0
         }
-        return others != 0 ? 0 : window[16] == " " ? 15 : 16
+        return Swift.min(at, count)
     }
 }

@@ -125,7 +125,7 @@ struct FormulaFinder {
     mutating func next(in text: Bytes, from start: Int, of tree: PageTree) -> Range<Int>? {
         guard hasTypesetter != false else { return nil }
         if start == 0 {
-            guard text.contains(byte: "$") || text.contains(byte: "\\") else { return nil }
+            guard text.scan(for: { $0.equal("$") | $0.equal("\\") }) < text.count else { return nil }
             isExhausted = .init(repeating: false)
         }
         return search(text, from: start, of: tree)
@@ -159,15 +159,15 @@ extension PageTree {
     fileprivate var loadsTypesetter: Bool {
         let nodesMax = 2048
         let bytesMax = 256
-        func loads(_ index: Int) -> Bool {
-            let node = Node(index)
-            guard self[node].tag == .script else { return false }
-            return markup(node).prefix(bytesMax).contains(anyOf: ["mathjax", "katex"])
-                || source(self[node].firstChild).prefix(bytesMax).contains(anyOf: ["mathjax", "katex"])
+        func loads(_ script: Node) -> Bool {
+            markup(script).prefix(bytesMax).contains(anyOf: ["mathjax", "katex"])
+                || source(self[script].firstChild).prefix(bytesMax).contains(anyOf: ["mathjax", "katex"])
+        }
+        func has(in nodes: Range<Int>) -> Bool {
+            nodes.contains { self[Node($0)].tag == .script && loads(Node($0)) }
         }
         let all = 0..<count
-        return all.prefix(nodesMax).contains(where: loads)
-            || all.dropFirst(nodesMax).suffix(nodesMax).contains(where: loads)
+        return has(in: all.prefix(nodesMax)) || has(in: all.dropFirst(nodesMax).suffix(nodesMax))
     }
 
     @_lifetime(copy self)

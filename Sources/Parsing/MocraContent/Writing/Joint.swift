@@ -16,6 +16,10 @@ struct Joint {
     @inline(__always)
     mutating func enter(_ node: Node, _ facts: inout Facts, in page: Page) {
         if facts.role == .text {
+            guard !facts.hints.has(.space) else {
+                self = Joint()
+                return
+            }
             let text = page.tree.source(node)
             guard !text.isEmpty else { return }
             if followsDigit, text.first.isDigit {
@@ -40,6 +44,7 @@ struct Joint {
         }
     }
 
+    @inline(__always)
     mutating func leave(_ node: Node, in page: Page) {
         guard followsDigit || followsWord else { return }
         if page[node].role.separates {

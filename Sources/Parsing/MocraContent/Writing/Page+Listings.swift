@@ -5,6 +5,7 @@ extension Page {
     private static let leadingNodesMax = 4
 
     /// Whether an element that is not in a code block, and whose parent has its facts, is one.
+    @inline(__always)
     func isListing(_ node: Node, _ facts: Facts) -> Bool {
         if facts.role == .code {
             return facts.hints.contains(.preformatted | .ownLine) || isCodeParagraph(node)

@@ -97,6 +97,8 @@ struct Hints: Flags {
     static var tagged: Hints { Hints(bit: 28) }
     /// Cloudflare has put a placeholder in place of its text, which it took for an e-mail address.
     static var obfuscated: Hints { Hints(bit: 29) }
+    /// A text is known to be white space alone.
+    static var space: Hints { Hints(bit: 30) }
 }
 
 struct Facts: BitwiseCopyable {
@@ -107,6 +109,8 @@ struct Facts: BitwiseCopyable {
     var hasText: Bool { contents.has(.text) }
     var hasContent: Bool { contents.has(.text | .image) }
     var isStruckText: Bool { hints.has(.struck) && hasText }
+    /// Outside code, the text only separates its neighbours.
+    var isOnlyGap: Bool { hints & (.space | .keepsLines | .obfuscated) == .space }
 
     /// The length of a text's first line; nil if it has no line feed that shows.
     @inline(__always)

@@ -2,14 +2,21 @@ internal import CMocraContent
 
 extension PageTree {
     /// Reads what an element's class, style and role say about it, in one pass over its attributes.
-    func hints(of node: Node) -> Hints {
+    func hints(of node: Node) -> Hints { hints(of: node) { Hints(classes: $0.value) } }
+
+    /// The same for a pass over many elements.
+    func hints(of node: Node, classes: MarkupCache<Hints>) -> Hints {
+        hints(of: node) { classes.value(of: $0, in: self) { Hints(classes: $0) } }
+    }
+
+    @inline(__always)
+    private func hints(of node: Node, ofClasses: (Attributes) -> Hints) -> Hints {
         var hints = Hints()
         var attribute = attributes(of: node)
         while attribute.advance() {
-            var value = attribute.value
+            let value = attribute.value
             switch attribute.name {
-            case "class":
-                while case let word = value.takeWord(), !word.isEmpty { hints |= Hints(className: word) }
+            case "class": hints |= ofClasses(attribute)
             case "style": hints |= Hints(style: value)
             case "role": hints |= Hints(role: value)
             case "hidden": if !value.equals("until-found") { hints |= .hidden }
@@ -105,7 +112,15 @@ enum Numbering: UInt8 {
 }
 
 extension Hints {
-    fileprivate init(className name: Bytes) {
+    @inline(never)
+    fileprivate init(classes: Bytes) {
+        var rest = classes
+        self = []
+        while case let word = rest.takeWord(), !word.isEmpty { self |= Hints(className: word) }
+    }
+
+    @inline(__always)
+    private init(className name: Bytes) {
         self =
             switch name {
             case "line", "ace_line", "code-line", "cm-line", "view-line", "token-line": .line

@@ -24,14 +24,15 @@ extension PageTree {
     ///   - keep: One byte per node, or none. A node whose byte is 0 is skipped with its descendants. A
     ///     skipped block still separates its neighbours, and a skipped cell stays as an empty one. A script
     ///     that holds a formula is written if its parent is.
+    ///   - reveals: Whether to write a hidden element, besides those that `keep` marks so.
     package func write(
         _ format: WrittenContent.Format, root: Node = 0, keep: [UInt8] = [],
-        resolve: @escaping WrittenContent.Resolver = { $1.append($0) }
+        resolve: @escaping WrittenContent.Resolver = { $1.append($0) }, reveals: ((Node) -> Bool)? = nil
     ) -> WrittenContent {
         precondition(keep.isEmpty || keep.count == count)
         var page = Page(self, root: root)
         var urls = URLSource(resolve)
-        let sourceBytes = RolePass.run(on: page, keep: keep.span, urls: &urls)
+        let sourceBytes = RolePass.run(on: page, keep: keep.span, reveals: reveals, urls: &urls)
         page.bytesMax = WrittenContent.bytesMax(forSource: sourceBytes)
         urls.bytesMax = page.bytesMax
         var out = TextBuffer()

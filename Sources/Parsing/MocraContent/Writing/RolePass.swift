@@ -6,7 +6,9 @@ internal import CMocraContent
 struct RolePass: Visitor, ~Escapable {
     private let page: Page
     private let keep: Span<UInt8>
-    private let tags: PageTree.TagCache<Facts>
+    private let reveals: ((Node) -> Bool)?
+    private let tags: PageTree.MarkupCache<Facts>
+    private let classes: PageTree.MarkupCache<Hints>
     private var urls: URLSource
     private var joint = Joint()
     private var sourceStart = UInt32.max
@@ -18,31 +20,49 @@ struct RolePass: Visitor, ~Escapable {
     var isStopped: Bool { false }
 
     /// Fills in the page's facts, and returns the number of source bytes that its root spans.
-    static func run(on page: Page, keep: Span<UInt8>, urls: inout URLSource) -> Int {
-        var pass = RolePass(page, keep: keep, urls: urls)
+    static func run(on page: Page, keep: Span<UInt8>, reveals: ((Node) -> Bool)?, urls: inout URLSource)
+        -> Int
+    {
+        var pass = RolePass(page, keep: keep, reveals: reveals, urls: urls)
         pass.walk(page.root, in: page.tree)
         urls = pass.urls
         return max(0, Int(pass.sourceEnd) - Int(pass.sourceStart))
     }
 
     @_lifetime(copy page, copy keep)
-    private init(_ page: Page, keep: Span<UInt8>, urls: URLSource) {
+    private init(_ page: Page, keep: Span<UInt8>, reveals: ((Node) -> Bool)?, urls: URLSource) {
         self.page = page
         self.keep = keep
+        self.reveals = reveals
         self.urls = urls
-        tags = PageTree.TagCache(for: page.tree, repeating: Facts())
+        tags = PageTree.MarkupCache(for: page.tree, repeating: Facts())
+        classes = PageTree.MarkupCache(for: page.tree, repeating: Hints())
     }
 
+    @inline(__always)
     mutating func enter(_ node: Node) -> Bool {
-        let isKept = isKept(node)
-        var facts = isKept ? facts(of: node) : facts(ofUnselected: node)
-        inheritStyle(&facts, at: node)
-        if depths.pre == 0, depths.code == 0 {
-            if facts.role == .inline, isBoxed(node) { facts.role = .spaced }
-            joint.enter(node, &facts, in: page)
+        guard tree[node].isText else { return enter(element: node) }
+        if tree[node].isSpace {
+            add(text: node, Facts(role: .text, hints: .space))
+        } else {
+            add(text: node, isKept(node) || tree.isBlank(node) ? facts(ofText: node) : Facts())
         }
-        page[node] = facts
-        noteSource(of: node)
+        return false
+    }
+
+    @inline(__always)
+    private mutating func add(text node: Node, _ own: Facts) {
+        var facts = own
+        place(&facts, at: node)
+        finish(node, facts)
+    }
+
+    @inline(__always)
+    private mutating func enter(element node: Node) -> Bool {
+        let isKept = isKept(node)
+        var facts = node == 0 ? Facts(role: isKept ? .block : .skip) : facts(ofTag: node)
+        if node != 0 { facts = isKept ? self.facts(of: node, facts) : self.facts(ofUnselected: node, facts) }
+        place(&facts, at: node)
         switch facts.role {
         case .math, .icon:
             var part = tree.next(after: node, within: node)
@@ -53,27 +73,47 @@ struct RolePass: Visitor, ~Escapable {
         case .skip, .text, .player: break
         default:
             guard isKept else { break }
-            countDepths(of: node, step: 1)
+            page[node] = facts
+            countDepths(facts, tree[node].tag, step: 1)
             return true
         }
-        addToParent(node)
+        finish(node, facts)
         return false
     }
 
+    @inline(__always)
     mutating func leave(_ node: Node) {
-        countDepths(of: node, step: -1)
+        countDepths(page[node], tree[node].tag, step: -1)
         let role = finalRole(of: node)
         page[node].role = role
         joint.leave(node, in: page)
-        addToParent(node)
+        finish(node, page[node])
+    }
+
+    /// Adds what a node's parent and the nodes before it change about its facts.
+    @inline(__always)
+    private mutating func place(_ facts: inout Facts, at node: Node) {
+        inheritStyle(&facts, at: node)
+        if depths.pre == 0, depths.code == 0 {
+            if facts.role == .inline, isBoxed(node) { facts.role = .spaced }
+            joint.enter(node, &facts, in: page)
+        }
+        noteSource(of: node)
     }
 
     /// A script is left to its role, because it may hold a formula of the text around it.
+    @inline(__always)
     private mutating func isKept(_ node: Node) -> Bool {
         if keep.isEmpty { return true }
         return keep[Int(node)] != 0 || tree[node].tag == .script
     }
 
+    @inline(never)
+    private mutating func showsHidden(_ node: Node) -> Bool {
+        keep[orZero: Int(node)] == UInt8(MOCRA_CONTENT_KEEP_HIDDEN) || reveals?(node) == true
+    }
+
+    @inline(__always)
     private mutating func noteSource(of node: Node) {
         guard let extent = tree[node].extent else { return }
         sourceStart = min(sourceStart, extent.start)
@@ -81,29 +121,33 @@ struct RolePass: Visitor, ~Escapable {
     }
 
     @inline(__always)
-    private mutating func countDepths(of node: Node, step: Int) {
-        let facts = page[node]
-        let tag = tree[node].tag
-        if facts.role == .pre { depths.pre += step }
-        if facts.role == .code { depths.code += step }
-        if facts.role == .item { depths.item += step }
-        if facts.role == .link || tag == .button { depths.control += step }
-        if tag == .td || facts.hints.has(.cell) { depths.cell += step }
+    private mutating func countDepths(_ facts: Facts, _ tag: Tag, step: Int) {
+        if facts.role == .pre { depths.pre &+= step }
+        if facts.role == .code { depths.code &+= step }
+        if facts.role == .item { depths.item &+= step }
+        if facts.role == .link || tag == .button { depths.control &+= step }
+        if tag == .td || facts.hints.has(.cell) { depths.cell &+= step }
     }
 }
 
 // MARK: Before a node's content
 
 extension RolePass {
-    private mutating func facts(of node: Node) -> Facts {
-        if node == 0 { return Facts(role: .block) }
-        if tree[node].isText { return facts(ofText: node) }
+    /// What an element's start tag says, wherever it stands.
+    @inline(__always)
+    private mutating func facts(ofTag node: Node) -> Facts {
         let slot = tags.slot(of: node, in: tree)
         if !slot.isFilled {
-            tags.values[slot.index] = Facts(role: tree.role(ofElement: node), hints: tree.hints(of: node))
+            let hints = tree.hints(of: node, classes: classes)
+            tags.values[slot.index] = Facts(role: tree.role(ofElement: node), hints: hints)
         }
-        var facts = tags.values[slot.index]
-        if keep[orZero: Int(node)] == UInt8(MOCRA_CONTENT_KEEP_HIDDEN) {
+        return tags.values[slot.index]
+    }
+
+    @inline(__always)
+    private mutating func facts(of node: Node, _ ofTag: Facts) -> Facts {
+        var facts = ofTag
+        if facts.hints.has(.hidden) || tree[node].tag == .dialog, showsHidden(node) {
             facts.hints -= .hidden
             if tree[node].tag == .dialog { facts.role = .block }
         }
@@ -126,9 +170,9 @@ extension RolePass {
         return facts
     }
 
+    @inline(__always)
     private mutating func facts(ofText node: Node) -> Facts {
-        var gap = false
-        var text = tree.source(node).droppingBlanks(gap: &gap)
+        var text = tree.source(node).droppingBlanks()
         if text.first == "&" { text = tree.text(node).droppingBlanks() }
         if text.isEmpty { return Facts(role: .text) }
         if depths.pre == 0, page[tree[node].parent].hints.has(.math), text.isTeX { return Facts(role: .math) }
@@ -137,12 +181,11 @@ extension RolePass {
     }
 
     /// A node outside the selection still separates the words around it, and a cell still fills its column.
-    private mutating func facts(ofUnselected node: Node) -> Facts {
-        if tree[node].isText { return Facts(role: tree.isBlank(node) ? .text : .skip) }
+    private mutating func facts(ofUnselected node: Node, _ ofTag: Facts) -> Facts {
         let tag = tree[node].tag
-        guard node != 0, !tag.isTablePart || tag == .table, tree.role(ofElement: node).isBlock,
-            !tree.hints(of: node).has(.hidden)
-        else { return Facts() }
+        guard !tag.isTablePart || tag == .table, ofTag.role.isBlock, !ofTag.hints.has(.hidden) else {
+            return Facts()
+        }
         // An item keeps its number, so that the later ones keep theirs.
         return Facts(role: tag == .li ? .item : .block)
     }
@@ -192,6 +235,7 @@ extension RolePass {
 
     /// Adds the styles that reach a node from its parent. An inline element that only a style strikes out is
     /// like `del`.
+    @inline(__always)
     private mutating func inheritStyle(_ facts: inout Facts, at node: Node) {
         if facts.hints.has(.struck), facts.role == .inline || facts.role == .strike, depths.pre == 0 {
             facts.role = .strike
@@ -223,6 +267,7 @@ extension RolePass {
 // MARK: After a node's content
 
 extension RolePass {
+    @inline(__always)
     private mutating func finalRole(of node: Node) -> Role {
         let facts = page[node]
         let tag = tree[node].tag
@@ -241,24 +286,21 @@ extension RolePass {
         return tag == .noscript && page.isImageFallback(node) ? .skip : facts.role
     }
 
+    /// Stores a node's facts, and adds its contents to its parent's.
     @inline(__always)
-    private mutating func addToParent(_ node: Node) {
-        let facts = page[node]
-        guard facts.role != .skip else {
-            page[node].contents = []
-            return
-        }
-        var contents = facts.contents
-        if facts.role != .text { contents |= Self.ownContents(facts, tree[node].tag) }
+    private mutating func finish(_ node: Node, _ facts: Facts) {
+        var contents = facts.role == .skip ? [] : facts.contents
+        if facts.role > .text { contents |= Self.ownContents(facts, tree[node].tag) }
         if facts.role == .strong { contents -= .plainText }
-        page[node].contents = contents
-        guard node != page.root else { return }
+        page[node] = Facts(role: facts.role, contents: contents, hints: facts.hints)
+        guard !contents.isEmpty, node != page.root else { return }
         let parent = tree[node].parent
         contents -= .severalTexts
         if (page[parent].contents & contents).has(.text) { contents |= .severalTexts }
         page[parent].contents |= contents
     }
 
+    @inline(__always)
     private static func ownContents(_ facts: Facts, _ tag: Tag) -> Contents {
         switch facts.role {
         case .image, .player: return .image

@@ -19,6 +19,8 @@ struct TextWriter: Visitor, ~Copyable, ~Escapable {
     private var indexEnd = 0
 
     var isStopped: Bool { out.count > page.bytesMax }
+    /// Whether the next text starts a line or a cell.
+    private var startsLine: Bool { lineFeeds > 0 || out.count == cell?.start }
 
     static func write(_ page: Page, to out: consuming TextBuffer) -> TextBuffer {
         var writer = TextWriter(page, out: out)
@@ -103,7 +105,7 @@ struct TextWriter: Visitor, ~Copyable, ~Escapable {
 
     private mutating func write(words: Bytes) {
         var words = words
-        if lineFeeds > 0 || out.count == cell?.start {
+        if startsLine {
             words = words.droppingBlanks()
             guard !words.isEmpty else { return }
             writeSeparator()
@@ -119,6 +121,10 @@ struct TextWriter: Visitor, ~Copyable, ~Escapable {
 
     private mutating func write(text node: Node) {
         let facts = page[node]
+        guard !facts.isOnlyGap else {
+            if !startsLine { gap = true }
+            return
+        }
         let start = out.count
         var text = page.text(node)
         // What follows an exponent must not extend it.

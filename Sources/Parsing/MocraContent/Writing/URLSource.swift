@@ -1,3 +1,5 @@
+internal import CMocraHTML
+
 /// Chooses and resolves the URLs of links, images and players. A URL is empty if none is safe to write.
 struct URLSource {
     /// A long base URL makes every reference expensive, also those that are not written in the end.
@@ -53,29 +55,36 @@ extension PageTree {
     /// An image's URL as the page has it.
     @_lifetime(copy self)
     func reference(ofImage node: Node) -> Bytes {
+        var rankMin = 0
+        while true {
+            let (rank, written) = imageAttribute(of: node, rankMin: rankMin)
+            guard let rank else { break }
+            var value = decoded(source(written)).trimmed()
+            if Bytes(imageAttributeNames[rank]).hasSuffix("srcset") { value = value.largestCandidate() }
+            if !value.isEmpty, !value.hasUnsafeScheme { return value }
+            rankMin = rank + 1
+        }
+        // In a picture element, the source before the image may have the only URL.
+        var before = self[node].previous
+        if self[before].isText { before = self[before].previous }
+        guard self[before].tag == .source else { return Bytes() }
+        let name: StaticString = hasAttribute("data-srcset", of: before) ? "data-srcset" : "srcset"
+        return decodedAttribute(name, of: before).largestCandidate()
+    }
+
+    /// The image's most preferred attribute from a position in `imageAttributeNames` on.
+    private func imageAttribute(of node: Node, rankMin: Int) -> (rank: Int?, value: SourceRange) {
         let names = imageAttributeNames.span
-        var best = Bytes()
-        var bestRank = names.count
-        var seen = 0
+        var best: (rank: Int?, value: SourceRange) = (nil, SourceRange())
         var attribute = attributes(of: node)
         while attribute.advance() {
             let name = attribute.name
-            guard let rank = (0..<bestRank).first(where: { name.equals(names[$0]) }), seen & 1 << rank == 0
+            guard name.first | 0x20 == "d" || name.first | 0x20 == "s",
+                let rank = (rankMin..<(best.rank ?? names.count)).first(where: { name.equals(names[$0]) })
             else { continue }
-            seen |= 1 << rank
-            var value = decoded(attribute.value).trimmed()
-            if name.hasSuffix("srcset") { value = value.largestCandidate() }
-            guard !value.isEmpty, !value.hasUnsafeScheme else { continue }
-            best = value
-            bestRank = rank
+            best = (rank, attribute.valueRange)
         }
-        if !best.isEmpty { return best }
-        // In a picture element, the source before the image may have the only URL.
-        var source = self[node].previous
-        if self[source].isText { source = self[source].previous }
-        guard self[source].tag == .source else { return Bytes() }
-        let name: StaticString = hasAttribute("data-srcset", of: source) ? "data-srcset" : "srcset"
-        return decodedAttribute(name, of: source).largestCandidate()
+        return best
     }
 
     /// The text of the link to what an element plays.
