@@ -135,7 +135,7 @@ struct DownloadMachineTests {
         var machine = DownloadMachine(try request(), status: 200, headers: first.headers, isSigned: true)
         var file: [UInt8] = []
         var refusal = Refusal(spent: 0, wasPrompt: true, isRetry: false)
-        var doubt = 0
+        var refusalScore = 0
         func pass(_ response: Store.Response) -> DownloadMachine.Action {
             var rest = response.body[...]
             while !rest.isEmpty {
@@ -155,7 +155,8 @@ struct DownloadMachineTests {
             case .request: break
             case .expire:
                 guard
-                    case .ask(let spent) = DownloadMachine.renewal(after: refusal, of: machine, doubt: &doubt)
+                    case .ask(let spent) = DownloadMachine.renewal(
+                        after: refusal, of: machine, refusalScore: &refusalScore)
                 else { return nil }
                 refusal.spent = spent
                 machine.renew(try request("/file?\(serial)"))
@@ -204,12 +205,15 @@ struct DownloadMachineTests {
 
     @Test("a URL that is refused at once gets no renewal, and after two of them nor do its host's others")
     func promptRefusals() {
-        var doubt = 0
+        var refusalScore = 0
         let prompt = Refusal(spent: 0, wasPrompt: true, isRetry: false)
-        #expect(DownloadMachine.renewal(after: prompt, of: nil, doubt: &doubt) == .unneeded)
-        #expect(DownloadMachine.renewal(after: Self.queued, of: nil, doubt: &doubt) == .ask(spent: 1))
-        #expect(DownloadMachine.renewal(after: prompt, of: nil, doubt: &doubt) == .unneeded)
-        #expect(DownloadMachine.renewal(after: Self.queued, of: nil, doubt: &doubt) == .exhausted)
+        #expect(DownloadMachine.renewal(after: prompt, of: nil, refusalScore: &refusalScore) == .unneeded)
+        #expect(
+            DownloadMachine.renewal(after: Self.queued, of: nil, refusalScore: &refusalScore)
+                == .ask(spent: 1))
+        #expect(DownloadMachine.renewal(after: prompt, of: nil, refusalScore: &refusalScore) == .unneeded)
+        #expect(
+            DownloadMachine.renewal(after: Self.queued, of: nil, refusalScore: &refusalScore) == .exhausted)
     }
 
     @Test(
@@ -220,11 +224,12 @@ struct DownloadMachineTests {
     func budget(bytes: Int?, isRetry: Bool, count: Int) throws {
         var refusal = Refusal(spent: 0, wasPrompt: false, isRetry: isRetry)
         var renewals = 0
-        var doubt = 0
+        var refusalScore = 0
         // Each URL starts the download again.
         let machine = try bytes.map(Self.broken)
         while renewals < 99,
-            case .ask(let spent) = DownloadMachine.renewal(after: refusal, of: machine, doubt: &doubt)
+            case .ask(let spent) = DownloadMachine.renewal(
+                after: refusal, of: machine, refusalScore: &refusalScore)
         {
             refusal.spent = spent
             renewals += 1

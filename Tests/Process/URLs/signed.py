@@ -79,7 +79,7 @@ def test_a_source_does_not_wait_for_a_paused_host(lab):
     assert site.events == ["link"] * FILES
 
 
-@pytest.mark.parametrize("status", [400, 401, 403, 410])
+@pytest.mark.parametrize("status", [400, 401, 403, 410, 618])
 def test_an_expired_target_is_renewed_and_its_input_has_one_row(lab, status):
     site = Downloads(lab, expiring(status))
     rows = listed(lab, site)

@@ -49,8 +49,8 @@ struct DownloadMachine: Sendable {
         case shortRange
     }
 
-    /// The statuses with which stores refuse an expired signature.
-    static let expiryStatuses: Set<Int> = [400, 401, 403, 410]
+    /// The statuses with which stores refuse an expired signature. GitHub's has 618.
+    static let expiryStatuses: Set<Int> = [400, 401, 403, 410, 618]
     static let overlapBytes: Int = 1 << 10
     /// The longest error message that can be dropped without starting again.
     static let rewindBytes: Int = 32 << 10
@@ -65,8 +65,8 @@ struct DownloadMachine: Sendable {
     /// A file of unknown size ends with its last bytes, and with their check.
     private static let shortRangesMax: Int = 2
     private static let renewalBudget: UInt8 = 8
-    /// From this doubt on, a host's refusals are taken at their word, until it serves something.
-    private static let doubtMax: Int = 8
+    /// From this score on, a host's refusals are taken at their word, until it serves something.
+    private static let refusalScoreMax: Int = 8
 
     /// The size of the file, once a response has told it.
     private(set) var total: Int?
@@ -177,10 +177,10 @@ struct DownloadMachine: Sendable {
 
     /// Takes the head of the response to `nextRequest`.
     mutating func responded(status: Int, headers: [HeaderField]) -> Action {
+        if isSigned, Self.expiryStatuses.contains(status) { return .expire }
         if status == 429 || status >= 500 {
             return retry(after: status == 429 || status == 503 ? .overload : .stall)
         }
-        if isSigned, Self.expiryStatuses.contains(status) { return .expire }
         let range = CacheRules.value("content-range", headers)?.lowercased()
         if status == 416, total == nil, position == size, range == nil || range == "bytes */\(size)" {
             return .finish
@@ -203,21 +203,23 @@ struct DownloadMachine: Sendable {
     ///
     /// - Parameters:
     ///   - download: Set if the refusal has interrupted one.
-    ///   - doubt: The evidence that the host refuses any URL. Set it to 0 when the host serves one.
-    static func renewal(after refusal: Refusal, of download: DownloadMachine?, doubt: inout Int) -> Renewal {
+    ///   - refusalScore: The evidence that the host refuses any URL. Set it to 0 when the host serves one.
+    static func renewal(after refusal: Refusal, of download: DownloadMachine?, refusalScore: inout Int)
+        -> Renewal
+    {
         if let download, download.hasProgressed(since: download.renewedAt ?? 0) {
-            doubt = 0
+            refusalScore = 0
             if download.renewedAt != nil || refusal.spent == 0 { return .ask(spent: 1) }
             // It has started again under this URL, as it would forever if each URL had another version.
             return refusal.spent < renewalBudget ? .ask(spent: refusal.spent + 2) : .exhausted
         }
         let wasUsed = refusal.isRetry || download?.wasServed == true
         guard wasUsed || !refusal.wasPrompt else {
-            doubt += doubtMax / 2
+            refusalScore += refusalScoreMax / 2
             return download == nil ? .unneeded : .exhausted
         }
-        if refusal.spent > 0 { doubt += 1 }
-        guard refusal.spent < renewalBudget, doubt < doubtMax else { return .exhausted }
+        if refusal.spent > 0 { refusalScore += 1 }
+        guard refusal.spent < renewalBudget, refusalScore < refusalScoreMax else { return .exhausted }
         return .ask(spent: refusal.spent + (wasUsed ? renewalBudget / 2 : 1))
     }
 

@@ -39,7 +39,7 @@ final class RenewalStage: FetchStage, ResponseStage {
     let decision: Decision = Decision()
     private let context: FeatureContext
     private let startedAt: WallClockInstant = .now()
-    private var doubts: [String: Int] = [:]
+    private var refusalScores: [String: Int] = [:]
     /// Oldest first.
     private var interrupted: [Interrupted] = []
 
@@ -68,16 +68,16 @@ final class RenewalStage: FetchStage, ResponseStage {
         guard !page.redirectChain.isEmpty, let source = RedirectSource(of: page), source.hasLed(to: page)
         else { return .next }
         let (host, module) = (String(attempt.url.host), context.modules[attempt.module])
-        if response.isSuccess { doubts[host] = nil }
+        if response.isSuccess { refusalScores[host] = nil }
         // A spider may expect the status.
         guard DownloadMachine.expiryStatuses.contains(response.status),
             module.external?.takes(status: response.status, of: page.request) != true
         else { return .next }
-        if doubts.count >= Self.hostsMax { doubts = [:] }
+        if refusalScores.count >= Self.hostsMax { refusalScores = [:] }
         let transfer = attempt.saver?.notes.withLock { $0.interrupted.take() }
         let refusal = refusal(response, of: source, attempt)
         switch DownloadMachine.renewal(
-            after: refusal, of: transfer?.machine, doubt: &doubts[host, default: 0])
+            after: refusal, of: transfer?.machine, refusalScore: &refusalScores[host, default: 0])
         {
         case .unneeded: return .next
         case .exhausted:
