@@ -115,6 +115,7 @@ static void take_options(const mocra_loop *loop, fetch *item, const mocra_fetch_
     item->keeps_encoded = options->keeps_encoded && !options->stream_body;
     item->port = options->port;
     item->streams_body = options->stream_body;
+    item->is_spooled = false;
     item->content_open = item->streams_content = options->stream_content;
     item->content_chunked = options->content_chunked;
     item->lookup_only = options->lookup_only;
@@ -463,6 +464,8 @@ void mocra_fetch_cancel(mocra_loop *loop, uint64_t token) {
 void mocra_fetch_lift_total_timeout(mocra_loop *loop, uint64_t token) {
     fetch *item = fetch_of(loop, token);
     if (item->state != FETCH_ACTIVE) return;
+    // Only a body that goes to disk may take any time.
+    if (item->has_place) window_spool(loop, item);
     item->total_ns = MOCRA_TIMEOUT_NS_MAX;
     item->total_deadline = loop->now + item->total_ns;
     fetch_set_timer(loop, item);

@@ -183,6 +183,7 @@ typedef struct fetch {
     uint64_t slow_deadline;  // when the body falls below the minimum rate; MOCRA_NEVER without a minimum
     // The window.
     bool has_place;
+    bool is_spooled;  // its reader writes the streamed body to disk
     uint8_t idle_extensions;
     uint32_t window_next;  // among the queued or the throttled fetches
     uint32_t window_previous;

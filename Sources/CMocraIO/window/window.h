@@ -112,6 +112,8 @@ void window_leave(mocra_loop *loop, fetch *item, int error);
 void window_free_memory(fetch *item);
 // More of the body has arrived. Stops the transfer if bandwidth or memory is used up.
 void window_body_grew(mocra_loop *loop, fetch *item);
+// The reader of a streamed body writes it to disk from now on, so only its buffers stay reserved.
+void window_spool(mocra_loop *loop, fetch *item);
 // Ends the wait of a throttled transfer.
 void window_unthrottle(mocra_loop *loop, fetch *item);
 // Extends a deadline that expired because of our own load or throttling. Returns whether it did.

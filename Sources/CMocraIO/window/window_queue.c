@@ -16,6 +16,8 @@
 #define IDLE_EXTENSIONS_MAX 2u
 #define LARGE_BODY_BYTES (256u << 10)
 #define RELEASE_WAIT_NS 3000000000ull
+// A spooled body has the stream's window, the piece that its reader collects, and the one that it writes.
+#define SPOOL_BYTES (3u * STREAM_WINDOW_BYTES)
 
 // The memory reserved for bodies in all loops, from a fetch's start to the release of its response.
 static _Atomic uint64_t reserved_bytes;
@@ -155,17 +157,35 @@ void window_unthrottle(mocra_loop *loop, fetch *item) {
     connection_pause(loop, carrier, carrier->is_paused);
 }
 
+// The most of a streamed body that its reader holds in memory.
+static uint64_t stream_limit(const mocra_loop *loop, const fetch *item) {
+    return item->is_spooled ? SPOOL_BYTES : loop->options.body_bytes_max;
+}
+
+void window_spool(mocra_loop *loop, fetch *item) {
+    item->is_spooled = true;
+    if (loop->window.favourite == item->index) loop->window.has_favourite = false;
+    if (item->reserved_bytes > SPOOL_BYTES) {
+        atomic_fetch_sub_explicit(&reserved_bytes, item->reserved_bytes - SPOOL_BYTES, memory_order_relaxed);
+        item->reserved_bytes = SPOOL_BYTES;
+    }
+    if (item->wanted_bytes == 0) return;
+    // It has waited for memory that it no longer needs. Its next bytes ask for the smaller amount.
+    window_unthrottle(loop, item);
+    if (!item->is_paused) fetch_set_phase(loop, item, PHASE_IDLE);
+}
+
 void window_body_grew(mocra_loop *loop, fetch *item) {
     const mocra_response *response = &item->response;
     // A decoder may collect its input, and expand it only at the end.
     uint64_t held = response->body_bytes > response->wire_bytes ? response->body_bytes : response->wire_bytes;
     uint64_t declared = item->parsed.framing == MOCRA_FRAMING_LENGTH ? item->parsed.content_length : 0;
-    // A stream's reader stores the excess elsewhere, so count at most the loop's body limit.
-    uint64_t limit = item->streams_body ? loop->options.body_bytes_max : item->body_limit;
+    uint64_t limit = item->streams_body ? stream_limit(loop, item) : item->body_limit;
     if (held > limit) held = limit;
     if (declared > limit) declared = limit;
     if (held > item->reserved_bytes || declared > item->reserved_bytes) {
         uint64_t wanted = declared >= held ? declared : 2 * held;
+        if (item->is_spooled && wanted > limit) wanted = limit;
         bool fits = item->wanted_bytes == 0 &&
                     (may_overdraw(loop, item) || has_memory(loop, wanted - item->reserved_bytes));
         reserve(item, fits ? wanted : held);
@@ -184,7 +204,7 @@ void window_leave(mocra_loop *loop, fetch *item, int error) {
         // A server may give up on a client that does not read.
         if (error != MOCRA_OK && item->paused_ns >= EXTENSION_NS / 2) own->path->troubled_ns = loop->now;
         uint64_t size = item->response.body_bytes;
-        if (item->streams_body && size > loop->options.body_bytes_max) size = loop->options.body_bytes_max;
+        if (item->streams_body && size > stream_limit(loop, item)) size = stream_limit(loop, item);
         // Replace the estimate with the actual size, which stays reserved until the response is released.
         window_free_memory(item);
         if (error == MOCRA_OK) reserve(item, size);
