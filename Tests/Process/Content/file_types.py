@@ -1,5 +1,6 @@
 """Which files are saved: by their bytes, from which hosts, and what is said of the others."""
 
+import gzip
 import json
 import os
 import subprocess
@@ -70,6 +71,27 @@ def test_save_type_judges_the_bytes(lab: Lab) -> None:
     _, summary = crawl(lab, site, "--save=out", "--save-type=jpg", "--strict")
     assert files_in(lab.directory / "out") == {f"{site.folder}/vague.jpg", f"{site.folder}/page.jpg"}
     assert not warnings(summary), summary
+
+
+def test_only_a_contradicting_signature_overrules_an_extension(lab: Lab) -> None:
+    wanted = {
+        "/a.tgz": Reply(gzip.compress(b"source"), "application/x-gtar-compressed"),
+        "/b.mp3": Reply(b"ID3\3\0" + bytes(20), "audio/mp3"),
+        "/c.ogg": Reply(b"OggS\0\2" + bytes(20), "application/ogg"),
+        "/d.m4a": Reply(b"\0\0\0\x1cftypisom" + bytes(20), "audio/x-m4a"),
+        "/e.flac": Reply(b"ID3\3\0" + bytes(20), VAGUE),
+        "/f.zip": Reply(ZIP, "application/java-archive"),
+    }
+    others = {"/pdf.ogg": Reply(PDF.body, "application/ogg"), "/page.mp3": Reply("<p>Gone")}
+    site = Site(lab, wanted | others | {"/": links(*wanted, *others)})
+    crawl(lab, site, "--save=out", "--save-type=tgz,zip,mp3,ogg,m4a,flac")
+    assert files_in(lab.directory / "out") == {site.folder + path for path in wanted}
+
+
+def test_a_site_may_have_one_file_at_many_urls(lab: Lab) -> None:
+    files = {f"/{language}/logo.png": Reply(PNG, "image/png") for language in "de en es fr it ja".split()}
+    crawl(lab, Site(lab, files | {"/": links(*files)}), "--save=out", "--strict")
+    assert len(files_in(lab.directory / "out")) == 6
 
 
 def test_a_saving_list_explains_each_missing_file(lab: Lab) -> None:

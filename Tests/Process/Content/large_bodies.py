@@ -9,8 +9,11 @@ import re
 import resource
 import shutil
 import signal
+import subprocess
+import threading
 import time
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import BinaryIO
 
@@ -24,6 +27,7 @@ from Content.sites import (
     Site,
     Skip,
     crawl,
+    files_in,
     links,
     read_items,
     run,
@@ -164,19 +168,79 @@ def test_a_resume_cuts_a_large_torn_record(lab: Lab, name: str, end: str) -> Non
     assert not list(lab.directory.glob("mocra-*"))
 
 
-def test_a_body_that_would_reach_the_reserve_fails_alone_and_can_be_retried(lab: Lab) -> None:
-    free = shutil.disk_usage(lab.directory).free
-    huge = Reply(lambda: [NOISE] * 3, "application/zip", length=free * 3 // 4)
+@pytest.mark.parametrize("output", ["--save=files", "-o=a.warc"])
+def test_a_body_that_never_fits_is_a_certain_loss_and_can_be_retried(lab: Lab, output: str) -> None:
+    reserve = shutil.disk_usage(lab.directory).free - 500 * MIB
+    huge = Reply(lambda: [NOISE] * 12, "application/zip", length=1_000 * MIB)
     pages = {"/": links("/huge", "/small"), "/huge": huge, "/small": Reply(NOISE, "application/zip")}
     site = Site(lab, pages)
-    flags = ["--save", "files", "--state", "state", "-o", "items.jsonl", "--disk-reserve", str(free // 2)]
-    run(lab, "crawl", site.url, "--allow-private", "--delay", "0", *flags)
+    flags = [output, "--state=state", "--patience=2s", f"--disk-reserve={reserve}", "-o=items.jsonl"]
+    done = run(lab, "crawl", site.url, "--allow-private", "--delay=0", "--json", *flags, code=3)
+    [warning] = json.loads(done.stdout)["warnings"]
+    assert (warning["code"], warning["count"]) == ("no_disk_space", 1)
+    assert warning["subject"] and "--retry-failed" in warning["remedy"]
     items = {item["url"].removeprefix(site.url): item for item in read_items(lab.directory / "items.jsonl")}
     assert items["/huge"]["error"] == "too_large" and "--disk-reserve" in items["/huge"]["message"]
-    assert items["/small"]["size"] == MIB
+    assert items["/small"]["bytes"] == MIB
+    # The wait sends no request. An archive's body takes two for each attempt.
+    assert site.paths.count("/huge") == (2 if "save" in output else 4)
     pages["/huge"] = pages["/small"]
     run(lab, "crawl", "--resume", "state", "--retry-failed")
-    assert read_items(lab.directory / "items.jsonl")[-1]["size"] == MIB
+    assert read_items(lab.directory / "items.jsonl")[-1]["bytes"] == MIB
+
+
+def mount(lab: Lab, path: Path | str, size: str) -> None:
+    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", path], check=True)
+    lab.callback(subprocess.run, ["umount", "--lazy", path], check=True)
+
+
+@pytest.mark.unshare("--net", "--mount")
+@pytest.mark.parametrize("length", [12 * MIB, None], ids=["sized", "unsized"])
+def test_large_files_wait_for_space_while_other_pages_go_on(lab: Lab, length: int | None) -> None:
+    (disk := lab.directory / "disk").mkdir()
+    mount(lab, disk, "1035m")
+    files = {f"/{n}.zip": Reply(lambda: [NOISE] * 12, "application/zip", length=length) for n in range(3)}
+    site = Site(lab, files | {"/": links(*files, "/page"), "/page": links("/last"), "/last": links()})
+    flags = ["--allow-private", "--delay=0", "--concurrency=1", "--disk-reserve=1Gi", "--no-state"]
+    process = start(lab, "crawl", site.url, *flags, "--save=disk/files", "--strict")
+    wait_until("the last page", lambda: "/last" in site.paths)
+    assert set(files) <= set(site.paths) and not files_in(disk)
+    subprocess.run(["mount", "-o", "remount,size=2g", disk], check=True)
+    assert process.wait() == 0
+    assert [path.stat().st_size for path in disk.rglob("*.zip")] == [12 * MIB] * 3
+
+
+@pytest.mark.unshare("--net", "--mount")
+@pytest.mark.parametrize("output", ["--save=files", "-o=a.warc"])
+def test_slow_downloads_leave_memory_for_other_sites(lab: Lab, output: str) -> None:
+    mount(lab, groups := Path("/sys/fs/cgroup"), "1m")
+    (groups / "memory").mkdir()
+    for name in "memory.max", "memory/memory.limit_in_bytes":
+        (groups / name).write_text(str(256 * MIB))
+    held, released = set(), threading.Event()
+    lab.callback(released.set)
+
+    def download(number: int) -> Iterator[bytes]:
+        yield from [NOISE] * 11
+        held.add(number)
+        released.wait()
+        yield NOISE
+
+    def respond(request: Request) -> Reply:
+        if request.path == "/":
+            wait_until("all downloads", lambda: len(held) == len(hosts))
+            return links("/last")
+        if request.path == "/last":
+            released.set()
+        return links()
+
+    replies = [Reply(partial(download, n), "application/zip", length=12 * MIB) for n in range(8)]
+    hosts = [Site(lab, {"/a.zip": reply}, f"127.0.1.{n + 1}") for n, reply in enumerate(replies)]
+    seeds = [lab.serve(respond).base_url, *(host.url + "/a.zip" for host in hosts)]
+    process = start(lab, "crawl", *seeds, *FAST, "--no-state", output, "-o=items.jsonl")
+    wait_until("the last page", released.is_set)
+    assert process.wait() == 0
+    assert [item["bytes"] for item in read_items(lab.directory / "items.jsonl")].count(12 * MIB) == 8
 
 
 @pytest.mark.sinks

@@ -18,8 +18,8 @@ final class BodySaver: Sendable {
         var interrupted: BodyTransfer?
         /// Whether the URL has served a request for the rest, even if the download then started again.
         var wasServed: Bool = false
-        /// Whether the body has failed for lack of disk space.
-        var lacksSpace: Bool = false
+        /// Set if the body has failed for lack of disk space.
+        var need: DiskSpace.Need?
     }
 
     /// How the requests for the rest of a body have ended.
@@ -33,6 +33,9 @@ final class BodySaver: Sendable {
         let loop: RingLoop
         let timeoutAt: LoopInstant
         var requested: (@Sendable () -> Void)?
+        /// The response to an ordinary fetch of the same request, which was too large. It is dropped once
+        /// another response feeds the spool.
+        var cut: OwnedAnswer?
         /// Why the latest response or request has failed.
         var failure: FetchError = FetchError(
             kind: .reset, code: "TRUNCATED", message: "the server did not confirm the end of the file",
@@ -77,31 +80,26 @@ final class BodySaver: Sendable {
             cut = answer
         }
         return Download(
-            try await stream(request, after: cut, on: loop, requested: requested, since: startedAt))
+            try await stream(request, after: &cut, on: loop, requested: requested, since: startedAt))
     }
 
-    /// - Parameter cut: The response to an ordinary fetch of the same request, which was too large.
+    /// - Parameter cut: As `Fetch.cut`, which takes it over.
     @inline(never)
     private func stream(
-        _ request: FetchRequest, after cut: OwnedAnswer?, on loop: RingLoop,
+        _ request: FetchRequest, after cut: inout OwnedAnswer?, on loop: RingLoop,
         requested: (@Sendable () -> Void)?,
         since startedAt: LoopInstant
     ) async throws(FetchError) -> OwnedAnswer {
         var fetch = Fetch(
             loop: loop, timeoutAt: startedAt.advanced(byMs: request.timeoutMs ?? limits.timeoutMs),
             requested: cut == nil ? requested : nil)
+        fetch.cut = cut.take()
         let progress = Progress()
         defer { progress.isOver.store(true, ordering: .relaxed) }
         if let requested = fetch.requested {
             fetch.requested = { loop.post { if !progress.isOver.load(ordering: .relaxed) { requested() } } }
         }
-        var answer: OwnedAnswer
-        do throws(FetchError) {
-            answer = try await download(request, after: cut, &fetch)
-        } catch {
-            if error.code == BodyTransfer.diskReserveCode { notes.withLock { $0.lacksSpace = true } }
-            throw error
-        }
+        var answer: OwnedAnswer = try await download(request, &fetch)
         // A stream does not count the bytes on the wire.
         let received = answer.spool?.size ?? answer.body.count
         let length = CacheRules.value("content-length", answer.headers).flatMap { Int($0) } ?? received
@@ -113,8 +111,8 @@ final class BodySaver: Sendable {
     }
 
     /// Continues from the bytes that there are, or else starts from the first.
-    private func download(_ request: FetchRequest, after cut: OwnedAnswer?, _ fetch: inout Fetch)
-        async throws(FetchError) -> OwnedAnswer
+    private func download(_ request: FetchRequest, _ fetch: inout Fetch) async throws(FetchError)
+        -> OwnedAnswer
     {
         var transfer = notes.withLock { $0.interrupted.take() }
         if let transfer {
@@ -122,21 +120,22 @@ final class BodySaver: Sendable {
             // This fetch's rules have to remember their choice too.
             _ = writer(for: transfer.opening, of: request.url)
         }
-        if let cut {
+        if let cut = fetch.cut {
             try await host.takeTurn(afterMs: 0)
             if !cut.body.isEmpty, CacheRules.value("accept-ranges", cut.headers) == "bytes" {
                 transfer = self.transfer(cut, to: request, writer: nil)
                 transfer?.machine.paused()
             }
         }
-        if let transfer, transfer.machine.canContinue {
+        if let transfer = transfer.take(), transfer.machine.canContinue {
             let action = try await requestRest(transfer, &fetch)
             if case .response(let answer) = try await run(action, transfer, &fetch) { return answer }
             try await host.takeTurn(afterMs: 0)
         }
         let answer = try await start(request, &fetch)
         // A URL that works only once keeps what it has delivered.
-        guard let cut, answer.status != 200, ErrorKind(status: answer.status)?.isTransient != true,
+        guard let cut = fetch.cut, answer.status != 200,
+            ErrorKind(status: answer.status)?.isTransient != true,
             notes.withLock({ $0.interrupted == nil })
         else { return answer }
         return cut
@@ -223,9 +222,10 @@ final class BodySaver: Sendable {
     private func receive(_ stream: consuming FetchStream, _ transfer: BodyTransfer, _ fetch: inout Fetch)
         async throws(FetchError) -> DownloadMachine.Action
     {
+        fetch.cut = nil
         var action = DownloadMachine.Action.receive
         while action == .receive {
-            try await transfer.flush()
+            try await flush(transfer)
             do throws(FetchError) {
                 guard let piece = try await stream.next() else {
                     return transfer.machine.ended(isOrderly: !stream.isTruncated())
@@ -247,6 +247,15 @@ final class BodySaver: Sendable {
     }
 
     // MARK: Helpers
+
+    private func flush(_ transfer: BodyTransfer) async throws(FetchError) {
+        do throws(FetchError) {
+            try await transfer.flush()
+        } catch {
+            notes.withLock { $0.need = transfer.need }
+            throw error
+        }
+    }
 
     private func unlimited(_ request: FetchRequest) -> FetchRequest {
         var unlimited = request
@@ -277,9 +286,7 @@ final class BodySaver: Sendable {
         let machine = DownloadMachine(
             unlimited(request), status: response.status, headers: response.headers,
             isSigned: notes.withLock { $0.isSigned })
-        return BodyTransfer(
-            machine, response, to: request, writer: writer, fillsShards: saving?.fillsShards == true, use,
-            limits)
+        return BodyTransfer(machine, response, to: request, writer: writer, saving: saving, use, limits)
     }
 
     private func collect(

@@ -12,9 +12,10 @@ package struct FileSaving: Sendable {
     /// What the rules make of one response.
     struct Choice: Sendable {
         let type: ContentType?
-        /// Whether the body's signature gave `type`.
-        let isIdentified: Bool
+        let signature: String?
         let name: FileName
+        /// The name whose extension counts: `name`, or the link's if a redirect's target has none.
+        let typedName: FileName
         let hasType: Bool
         /// The first of `patterns` that matches.
         let pattern: TextPattern?
@@ -41,8 +42,10 @@ package struct FileSaving: Sendable {
     package var leavesScope: Bool = true
     /// The extension that all files have in a tar shard. Nil gives each its own.
     package var memberExtension: String?
-    /// Set by `forFetch`: whether a page would be the wrong result, and what was chosen for a streamed body.
+    /// Set by `forFetch`: whether a page would be the wrong result, the URLs that have redirected, and what
+    /// was chosen for a streamed body.
     private var expectsFile: Bool = false
+    private var redirectChain: [WebURL] = []
     private var streamed: CallbackSlot<Choice>?
     /// Whether files go to the run's tar shards. `directory` then only holds large ones while they download.
     package var fillsShards: Bool = false
@@ -58,8 +61,9 @@ package struct FileSaving: Sendable {
     var typeRules: [String] { savesAll ? [] : types?.names ?? ["*"] }
 
     /// The rules for one fetch. They remember its choice, because a saved body's first bytes are not kept.
-    func forFetch(expectingFile: @autoclosure () -> Bool) -> FileSaving {
+    func forFetch(after redirectChain: [WebURL], expectingFile: @autoclosure () -> Bool) -> FileSaving {
         var saving = self
+        saving.redirectChain = redirectChain
         saving.streamed = CallbackSlot()
         saving.expectsFile = savesAll && expectingFile()
         return saving
@@ -73,15 +77,13 @@ package struct FileSaving: Sendable {
 
     static func type(
         declaredAs field: String?, head: [UInt8], of url: WebURL? = nil, disposition: String? = nil
-    )
-        -> (type: ContentType?, isIdentified: Bool)
-    {
+    ) -> ContentType? {
         let declared = field.flatMap(ContentType.parse)
         let identified = ContentType.identified(by: head, declaredAs: declared) {
             url.flatMap { FileName($0, type: nil, disposition: disposition).ending }
         }
-        if let identified { return (identified, true) }
-        return (unsafe ContentType.of(body: head.span.bytes, declaredAs: declared), false)
+        if let identified { return identified }
+        return unsafe ContentType.of(body: head.span.bytes, declaredAs: declared)
     }
 
     /// Whether a body that begins like this cannot be a file whose type `promisesBinaryFile`.
@@ -98,25 +100,41 @@ package struct FileSaving: Sendable {
     /// Nil if the response has no whole body.
     func choice(for response: borrowing Response) -> Choice? {
         if response.download.savedFile != nil, let choice = streamed?.callback { return choice }
-        return choice(for: response.url, status: response.status, head: Self.head(of: response)) {
-            Self.header($0, of: response)
-        }
+        return choice(
+            for: response.url, after: response.redirectChain, status: response.status,
+            head: Self.head(of: response)
+        ) { Self.header($0, of: response) }
     }
 
-    private func choice(for url: WebURL, status: Int, head: [UInt8], header: (String) -> String?) -> Choice? {
+    private func choice(
+        for url: WebURL, after chain: [WebURL], status: Int, head: [UInt8], header: (String) -> String?
+    ) -> Choice? {
         // Other successful responses have no body, or only a part of one.
         guard status == 200 || status == 203 else { return nil }
         let disposition = header("content-disposition")
-        let (type, isIdentified) = Self.type(
+        let type = Self.type(
             declaredAs: header("content-type"), head: head, of: url, disposition: disposition)
         guard type?.isHTML != true || mayTakePage(at: url, disposition: disposition) else { return nil }
         let name = FileName(url, type: type, disposition: disposition)
-        let hasType = types?.contains(type, name: name, isIdentified: isIdentified) ?? (type?.isHTML != true)
-        let pattern = hasType ? patterns.first { $0.firstMatch(in: url.href) != nil } : nil
+        let link: WebURL? = name.ending == nil ? chain.first : nil
+        let linked: FileName? = link.map { FileName($0, type: nil, disposition: nil) }
+        let typedName: FileName = linked?.ending == nil ? name : linked ?? name
+        let signature: String? = types == nil ? nil : PayloadType.signature(of: head)
+        let hasType = types?.contains(type, name: typedName, signature: signature) ?? (type?.isHTML != true)
+        let pattern = hasType ? pattern(for: url, after: chain) : nil
         let isChosen = hasType && (patterns.isEmpty || pattern != nil)
         return Choice(
-            type: type, isIdentified: isIdentified, name: name, hasType: hasType, pattern: pattern,
+            type: type, signature: signature, name: name, typedName: typedName, hasType: hasType,
+            pattern: pattern,
             isSaved: savesAll || isChosen || assetTypes?.contains(type, name: name) == true)
+    }
+
+    /// The first pattern that matches the URL, or the link that has redirected to it.
+    private func pattern(for url: WebURL, after chain: [WebURL]) -> TextPattern? {
+        patterns.first { pattern in
+            pattern.firstMatch(in: url.href) != nil
+                || chain.first.flatMap { pattern.firstMatch(in: $0.href) } != nil
+        }
     }
 
     /// The counts for one response.
@@ -129,7 +147,7 @@ package struct FileSaving: Sendable {
         guard !savesAll else { return [] }
         guard choice.isSaved else { return [count(choice.hasType ? .saveMatch : .saveType, nil)] }
         let wanted: [String] = wantedTypes.filter {
-            $0.types.contains(choice.type, name: choice.name, isIdentified: choice.isIdentified)
+            $0.types.contains(choice.type, name: choice.typedName, signature: choice.signature)
         }.map(\.name)
         return (types == nil ? ["*"] : wanted).map { count(.saveType, $0) }
             + (choice.pattern.map { [count(.saveMatch, $0.description)] } ?? [])
@@ -137,9 +155,15 @@ package struct FileSaving: Sendable {
 
     /// A writer for the body; nil if it is not to be saved.
     ///
-    /// - Parameter head: The first bytes of the body.
-    func writer(for url: WebURL, status: Int, head: [UInt8], header: (String) -> String?) -> FileWriter? {
-        guard let choice = choice(for: url, status: status, head: head, header: header), choice.isSaved,
+    /// - Parameters:
+    ///   - chain: The URLs that have redirected to it. Nil for those of `forFetch`.
+    ///   - head: The first bytes of the body.
+    func writer(
+        for url: WebURL, after chain: [WebURL]? = nil, status: Int, head: [UInt8], header: (String) -> String?
+    ) -> FileWriter? {
+        let chain: [WebURL] = chain ?? redirectChain
+        guard let choice = choice(for: url, after: chain, status: status, head: head, header: header),
+            choice.isSaved,
             unsafe choice.type?.promisesBinaryFile != true || !Self.isNoFile(head.span.bytes)
         else { return nil }
         streamed?.callback = choice
@@ -171,12 +195,32 @@ package struct FileSaving: Sendable {
         // Most links to other hosts end here.
         guard !patterns.isEmpty || url.path.utf8.suffix(11).contains(UInt8(ascii: ".")),
             case let url = url.foldingSpelling,
-            patterns.isEmpty || patterns.contains(where: { $0.firstMatch(in: url.href) != nil })
+            patterns.isEmpty || matchesOwnAddress(of: url)
         else { return false }
         let name = FileName(url, type: nil, disposition: nil)
         let type = name.impliedType
         guard type?.isHTML != true else { return false }
         return types?.contains(type, name: name) != false || !patterns.isEmpty && type == nil
+    }
+
+    /// A query that holds another URL, as that of a share link does, says nothing about the link's own.
+    private func matchesOwnAddress(of url: WebURL) -> Bool {
+        guard patterns.contains(where: { $0.firstMatch(in: url.href) != nil }) else { return false }
+        guard let query = url.query, query.contains("//") || query.uppercased().contains("%2F%2F") else {
+            return true
+        }
+        let address: String = String(url.href.prefix { $0 != "?" })
+        return patterns.contains { $0.firstMatch(in: address) != nil }
+    }
+
+    /// Whether the target of a redirect may be a wanted file, as far as the URLs tell.
+    func mayBeWantedFile(_ url: WebURL, after chain: [WebURL]) -> Bool {
+        guard url.query != nil || !url.path.hasSuffix("/"),
+            patterns.isEmpty || pattern(for: url, after: chain) != nil
+        else { return false }
+        let name = FileName(url, type: nil, disposition: nil)
+        guard let type = name.impliedType else { return true }
+        return !type.isHTML && types?.contains(type, name: name) != false
     }
 
     /// Why a successful response was not saved.
@@ -219,7 +263,7 @@ package struct FileSaving: Sendable {
         let head = Self.head(of: response)
         guard
             let writer = writer(
-                for: response.url, status: response.status, head: head,
+                for: response.url, after: response.redirectChain, status: response.status, head: head,
                 header: { Self.header($0, of: response) })
         else { return nil }
         do {

@@ -9,8 +9,7 @@ final class SpoolLimits: Sendable {
     let timeoutMs: Int
     let bodyBytesMax: Int
     let fileBytesMax: Int?
-    /// `store.disk_reserve`.
-    let reserveBytes: Int
+    let space: DiskSpace
     /// Where a body that is not saved may wait, the best first.
     let directories: [String]
     let patience: UploadPatience?
@@ -27,7 +26,7 @@ final class SpoolLimits: Sendable {
         timeoutMs = fetch.timeoutMs
         bodyBytesMax = fetch.maxResponseSizeBytes
         fileBytesMax = configuration.download.maxFileSizeBytes
-        reserveBytes = configuration.store.diskReserveBytes
+        space = DiskSpace(reserveBytes: configuration.store.diskReserveBytes)
         self.directories = directories
         self.patience = patience
         self.isOvertime = isOvertime

@@ -13,6 +13,7 @@ package struct FailedURLs {
     /// The warnings about URLs that a retry fetches again.
     private static let warningCodes: [String] = [
         "hosts_abandoned", "robots_unavailable", CrawlWarning.standInCode, "unconfirmed_failures",
+        CrawlWarning.noSpaceCode,
     ]
 
     let frontier: FrontierStore

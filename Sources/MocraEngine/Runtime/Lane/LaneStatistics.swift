@@ -99,10 +99,14 @@ final class LaneStatistics {
         guard reason == .scope, let from = candidate.payload.redirectChain.last else {
             return note(seed: candidate.url, skipped: reason)
         }
+        note(seed: from, leavesScopeFor: candidate.url)
+    }
+
+    func note(seed url: WebURL, leavesScopeFor target: WebURL) {
         note(
-            url: from.href, kind: reason.rawValue,
-            "it redirects to \(candidate.url.href), whose host is out of scope: use that URL as the seed,"
-                + " or allow the host \(candidate.url.host)")
+            url: url.href, kind: SkipReason.scope.rawValue,
+            "it redirects to \(target.href), whose host is out of scope: use that URL as the seed,"
+                + " or allow the host \(target.host)")
     }
 
     // MARK: Reports

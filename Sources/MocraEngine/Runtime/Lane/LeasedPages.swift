@@ -27,9 +27,12 @@ final class LeasedPages {
             && context.isInScope(entry.url, module: entry.payload.moduleIndex, isSeed: entry.payload.isStart)
     }
 
-    /// Whether the page may become a dead letter. Some steps must hear of every failure instead.
+    /// Whether the page may become a dead letter. Some steps must hear of every failure instead, and a
+    /// stranger's refusal is no loss of the crawl's.
     func keepsDeadLetter(_ id: RequestID) -> Bool {
-        policy.keepsDeadLetters && stepRules(id)?.reach.allowsDeadLetters != false
+        guard policy.keepsDeadLetters, stepRules(id)?.reach.allowsDeadLetters != false else { return false }
+        let pending = queue.frontier.entry(id).payload
+        return !context.urlRules.links.isAtStranger(pending, of: context.modules[pending.moduleIndex])
     }
 
     /// Whether the page's origin has a robots.txt that could not be read.

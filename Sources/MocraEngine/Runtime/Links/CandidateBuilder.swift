@@ -286,10 +286,11 @@ final class CandidateBuilder: Sendable {
     private func role(of pending: borrowing PendingRequest) -> LinkRole {
         let role = modules[pending.moduleIndex].linkRole(
             step: pending.nodeIndex, isFromPage: pending.parent != nil)
-        // The link to a wanted file may redirect to a URL that no longer shows it.
-        guard role == .siteLink, let link = pending.redirectChain.first,
-            rules.linkedFiles?.showsWantedFile(link) == true,
-            !rules.hasInScope(pending.request.url, module: pending.moduleIndex)
+        // A download may redirect to a URL that does not show its file.
+        guard !pending.redirectChain.isEmpty, pending.nodeIndex == 0,
+            let saving = modules[pending.moduleIndex].outsideSaving,
+            !rules.hasInScope(pending.request.url, module: pending.moduleIndex),
+            saving.isShown(by: pending) || rules.isDownloadRedirect(pending, under: saving)
         else { return role }
         return .beyondScope
     }

@@ -30,6 +30,7 @@ final class BodyRules: Sendable {
         steps = context.modules.map { module in module.nodes.map { Self.step($0, of: module, context.plan) } }
     }
 
+    var space: DiskSpace { limits.space }
     var maySpool: Bool { steps.joined().contains { $0.use.maySpool } }
 
     /// Gives HTML and JSON their limits from the memory plan.

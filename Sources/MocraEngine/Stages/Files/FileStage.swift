@@ -6,11 +6,13 @@ final class FileStage: Feature, FetchStage, SendStage, ResponseStage, VerdictSta
     private let context: FeatureContext
     private let usage: UsageGate?
     private let bodies: BodyRules
+    private let spaceWaits: SpaceWaits
 
     init(_ context: FeatureContext, _ usage: UsageGate?) {
         self.context = context
         self.usage = usage
         bodies = BodyRules(context)
+        spaceWaits = SpaceWaits(context, bodies.space)
     }
 
     func addStages(to pipeline: Pipeline) {
@@ -19,6 +21,7 @@ final class FileStage: Feature, FetchStage, SendStage, ResponseStage, VerdictSta
         pipeline.beforeFetch.append(self)
         pipeline.document.append(self)
         pipeline.verdict.append(self)
+        spaceWaits.addStages(to: pipeline)
     }
 
     func prepare(_ attempt: Attempt) -> StageResult {
@@ -26,6 +29,7 @@ final class FileStage: Feature, FetchStage, SendStage, ResponseStage, VerdictSta
         let saving =
             attempt.rules?.savesBeyondScope == true || isInScope || isLinkedFile(attempt)
             ? attempt.rules?.saving(for: context.account)?.forFetch(
+                after: attempt.page.redirectChain,
                 expectingFile: DeclaredFiles.expectsFile(
                     attempt.page.request, after: attempt.page.redirectChain))
             : nil
@@ -64,21 +68,17 @@ final class FileStage: Feature, FetchStage, SendStage, ResponseStage, VerdictSta
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
         // A second attempt at an item's file would repeat the item.
         if attempt.rules?.reach == .itemFile { attempt.mayRetryLater = false }
-        if attempt.record.error == .tooLarge, attempt.saver?.notes.withLock({ $0.lacksSpace }) == true {
-            attempt.record.isTransient = true
-        }
         return verdict
     }
 
     /// Whether a link check has reached a file on another host that an ordinary crawl would save.
     private func isLinkedFile(_ attempt: Attempt) -> Bool {
         let links = context.urlRules.links
-        guard let saving = attempt.rules?.saving, saving.takesLinkedFiles,
+        guard let saving = attempt.rules?.saving, saving.leavesScope,
             attempt.entry.depth <= links.maxDepth ?? .max,
             !links.hasInScope(attempt.url, module: attempt.module)
         else { return false }
-        return saving.showsWantedFile(attempt.url)
-            || attempt.page.redirectChain.first.map(saving.showsWantedFile) == true
+        return saving.isShown(by: attempt.page) || links.isDownloadRedirect(attempt.page, under: saving)
     }
 
     private func converts(_ attempt: Attempt) -> Bool {

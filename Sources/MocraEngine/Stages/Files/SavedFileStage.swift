@@ -54,33 +54,6 @@ final class SavedFileStage: Feature {
         }
     }
 
-    /// Fails a link beyond the scope that was followed for its file, and has led to a page.
-    private final class LinkedFile: ResponseStage {
-        private let context: FeatureContext
-
-        init?(_ context: FeatureContext) {
-            let links = context.urlRules.links
-            guard links.linkedFiles != nil, !links.takesOneHop else { return nil }
-            self.context = context
-        }
-
-        func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-            guard attempt.decision == .parse, attempt.page.nodeIndex == 0, !attempt.page.isStart,
-                !context.urlRules.links.hasInScope(attempt.url, module: attempt.module),
-                context.modules[attempt.module].isSiteCrawl, response.isHTML,
-                let saving = attempt.saver?.saving, saving.choice(for: response) == nil
-            else { return .next }
-            return .wait
-        }
-
-        func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
-            guard let failure = attempt.saver?.saving?.failure(toSave: response) else { return nil }
-            attempt.fail(&response, with: failure)
-            attempt.gaps.add(.fileFailed((attempt.page.redirectChain.first ?? attempt.url).href, failure))
-            return nil
-        }
-    }
-
     private let usage: UsageGate?
     private let context: FeatureContext
 
@@ -93,7 +66,7 @@ final class SavedFileStage: Feature {
     func addStages(to pipeline: Pipeline) {
         pipeline.decision.append(Decision())
         pipeline.document.append(Document(usage))
-        if let linkedFile = LinkedFile(context) { pipeline.document.append(linkedFile) }
+        OutsideFileStage(context)?.addStages(to: pipeline)
     }
 
     /// Adds to the gate's rule that a file with such a directive must not stream to its place.
@@ -106,7 +79,7 @@ final class SavedFileStage: Feature {
             }
             let type: ContentType? = FileSaving.type(
                 declaredAs: ContentType.field(in: headers), head: head
-            ).type
+            )
             // A page may have the directive in its markup.
             return type?.isHTML != true && directives.directive(against: type, at: .now()) == nil
                 && gate(headers, head)

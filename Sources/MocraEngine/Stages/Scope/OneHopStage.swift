@@ -13,7 +13,7 @@ final class OneHopStage: Feature, SendStage, ResponseStage, VerdictStage {
 
     init?(_ context: FeatureContext) {
         takesPages = context.urlRules.links.takesOneHop
-        guard takesPages || context.urlRules.links.linkedFiles != nil else { return nil }
+        guard takesPages || context.modules.contains(where: { $0.outsideSaving != nil }) else { return nil }
         self.context = context
     }
 

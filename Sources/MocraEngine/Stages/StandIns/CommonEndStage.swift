@@ -1,16 +1,14 @@
 import MocraFastPath
 import Synchronization
 
-/// Warns when many inputs of a list, or many saved files, end at one URL or one body. That may be a stand-in
-/// that `StandIn` does not know, or a legitimate copy, so the rows stay as they are.
+/// Warns when many inputs of a list, or many files of items, end at one URL or one body. That may be a
+/// stand-in that `StandIn` does not know, or a legitimate copy, so the rows stay as they are.
 final class CommonEndStage: Feature, VerdictStage {
-    private let modules: [CompiledModule]
     private let ends: Mutex<CommonEndMachine> = Mutex(CommonEndMachine())
 
     init?(_ context: FeatureContext) {
-        modules = context.modules
         guard !context.plan.isStanding,
-            modules.contains(where: \.isList) || context.hasStep(where: { $0.saving != nil })
+            context.hasStep(where: \.reach.carriesWork)
         else { return nil }
     }
 
@@ -37,6 +35,8 @@ final class CommonEndStage: Feature, VerdictStage {
 
     /// The field of the row by which to find its copies, and that field's value.
     private func end(of attempt: Attempt) -> (field: String, value: String)? {
+        // A site has the same file at many URLs, as in each of its translations.
+        guard attempt.rules?.reach.carriesWork == true else { return nil }
         if let hash = attempt.output.fileHash { return ("sha256", hash.description) }
         guard attempt.rules?.reach == .listInput else { return nil }
         let url: WebURL = attempt.url

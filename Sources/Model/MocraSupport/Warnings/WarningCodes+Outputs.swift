@@ -60,6 +60,11 @@ extension WarningCode {
             remedy: "to fetch them, add --save-type audio,video, which also works for WARC output",
             see: "guides/files.md#saving-files"),
         WarningCode(
+            "no_disk_space", .certainLoss,
+            cause: "large bodies were not stored, because this disk had no space for them above its reserve",
+            remedy: "free some space or lower --disk-reserve, and resume with --retry-failed",
+            see: "limits.md#large-bodies"),
+        WarningCode(
             "no_files_saved", .certainLoss,
             cause: "no response was a file that the options for saving accept",
             remedy: "check that --include, --exclude and --allow-host let the crawl reach the files, and"

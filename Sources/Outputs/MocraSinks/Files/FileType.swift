@@ -52,6 +52,18 @@ struct FileType: Sendable {
         .init("text", "xml", "application/xml", "text/xml"),
     ]
 
+    /// The signatures that several formats share, with the well-known ones among the others.
+    fileprivate static let sharedSignatures: [String: [String]] = [
+        "application/zip": ["docx", "xlsx", "pptx", "odt", "ods", "odp", "epub"], "application/gzip": ["svg"],
+        "video/mp4": ["m4a", "mov", "avif"], "application/ogg": ["ogg"], "application/rtf": ["doc"],
+        "image/tiff": [], "audio/mpeg": ["flac"], "application/postscript": [],
+    ]
+
+    /// Whether a file of this type may begin with the signature.
+    func mayHave(signature: String) -> Bool {
+        mediaTypes.contains(signature) || Self.sharedSignatures[signature]?.contains(extensions[0]) == true
+    }
+
     static func withMediaType(_ essence: String?) -> FileType? {
         essence.flatMap { essence in all.first { $0.mediaTypes.contains(essence) } }
     }
@@ -62,13 +74,6 @@ struct FileType: Sendable {
 }
 
 extension ContentType {
-    /// The signatures that several formats share, with the well-known ones among the others.
-    private static let sharedSignatures: [String: [String]] = [
-        "application/zip": ["docx", "xlsx", "pptx", "odt", "ods", "odp", "epub"], "application/gzip": ["svg"],
-        "video/mp4": ["m4a", "mov", "avif"], "application/ogg": ["ogg"], "application/rtf": ["doc"],
-        "image/tiff": [], "audio/mpeg": [], "application/postscript": [],
-    ]
-
     /// Whether no valid file of this type is empty or begins as HTML does. Servers send HTML as an Office
     /// type on purpose, because spreadsheets open it.
     package var promisesBinaryFile: Bool {
@@ -85,7 +90,9 @@ extension ContentType {
         guard let signature = PayloadType.signature(of: head) else { return nil }
         let stated = FileType.withMediaType(declared?.essence)
         let own = stated?.mediaTypes.contains(signature) == true ? declared : nil
-        guard let family = sharedSignatures[signature] else { return own ?? ContentType(essence: signature) }
+        guard let family = FileType.sharedSignatures[signature] else {
+            return own ?? ContentType(essence: signature)
+        }
         if let stated, family.contains(stated.extensions[0]) { return declared }
         if let declared, stated == nil, !declared.isText, !declared.isVague { return declared }
         let ending: String? = findEnding()
@@ -156,13 +163,13 @@ package struct FileTypes: Sendable {
     /// Whether a response matches by media type or extension. An HTML response never matches by its name,
     /// because it is often an error page.
     ///
-    /// - Parameter isIdentified: Whether the bytes gave the type, which then overrules a known extension.
-    package func contains(_ type: ContentType?, name: FileName, isIdentified: Bool = false) -> Bool {
+    /// - Parameter signature: That of the body. It overrules a known extension that it contradicts.
+    package func contains(_ type: ContentType?, name: FileName, signature: String? = nil) -> Bool {
         if let type {
             if mediaTypes.contains(type.essence) { return true }
             if type.isHTML { return false }
             if groups.contains(String(type.essence.prefix { $0 != "/" })) { return true }
-            if isIdentified, FileType.withExtension(name.ending)?.mediaTypes.contains(type.essence) == false {
+            if let signature, FileType.withExtension(name.ending)?.mayHave(signature: signature) == false {
                 return false
             }
         }
