@@ -29,6 +29,7 @@ struct UsagePreferencesTests {
             ("train-ai=n;until=@17;why=\"a, \\\"b\"", "ai-train", false), ("train-ai;allow=n", "", false),
             ("a=(1 -2.5;p :AA==:), b=?1, c=%\"%c3%a9\", train-ai=n", "ai-train", false),
             ("note=\"train-ai=n\"", "", false), ("ai-train=n, ai-input=n", "", false),
+            ("ai-use=n", "ai-input", false), ("ai-use=y, train-ai=n", "ai-train", false),
             ("train-ai=no", "", true), ("train-ai=N", "", true), ("Train-AI=n", "", true),
             ("train-ai = n", "", true), ("train-ai=n,", "", true), ("train-ai=n search=n", "", true),
             ("train-ai=n, a=\"open", "", true), ("train-ai=n, a=1.2345", "", true),

@@ -84,7 +84,7 @@ package struct UsageStatement: Sendable, Equatable {
         guard let tokens = StructuredDictionary.tokens(in: value) else { return ([], [], true) }
         var reading: Reading = ([], [], false)
         for purpose in UsagePurpose.allCases {
-            switch purpose.contentUsageLabel.flatMap({ tokens[$0] }) {
+            switch tokens[purpose.contentUsageLabel] {
             case "n": reading.reserved.append(purpose)
             case "y": reading.allowed.append(purpose)
             case nil: break
