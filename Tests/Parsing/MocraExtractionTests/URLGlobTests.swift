@@ -15,6 +15,13 @@ import Testing
         ("*?sort=*", "/?sort=a /a/b?sort=a&c=/", "/a/sort=a"),
         ("?*print=1*", "/a/b?x=1&print=1", "/print=1"),
         ("/c++ (new)/*", "/c++%20(new)/a", "/cc%20new/a"),
+        ("/v[0-9]/**", "/v1/a /v9", "/v10/a /vx/a"), ("/v[12-]/*", "/v1/a /v2/a /v-/a", "/v3/a"),
+        ("/a[!0-9a-c]b", "/axb", "/a1b /abb /a/b"), ("?page=[2-4]", "/a?page=3", "/a?page=1"),
+        ("?*filter[color]=*", "/a?filter[color]=red", "/a?filterc=red"),
+        ("?ids[0]=*&ids[]=[ab]", "/?ids[0]=1&ids[]=a", "/?ids0=1&ids[]=a"),
+        ("*filter[color]*", "/filter[color]", "/filter"), ("/[user-id]/*", "/[user-id]/a", "/u/a"),
+        ("/pages/[...slug].js", "/pages/[...slug].js", "/pages/slug.js"),
+        ("ww[a-z].example.org/**", "/a", ""),
         ("/über/*", "/%C3%BCber/a", "/uber/a"),
         ("*.Example.org/news/**", "/news/a", "/old/news/a"),
         ("https://*.example.org", "/ /a", ""),
@@ -34,14 +41,19 @@ import Testing
         }
     }
 
+    @Test func `the brackets of an IPv6 host stand for themselves`() throws {
+        let patterns = URLPatterns([try TextPattern(try URLGlob.expression(for: "http://[::1]:81/v[0-9]"))])
+        #expect(patterns.match(try WebURL("http://[::1]:81/v2")))
+    }
+
     @Test(arguments: ["", "^/docs/", "/docs/.*", #"\.pdf"#, "/a{b", "/a#b"])
     func `a regular expression or a malformed pattern is refused`(glob: String) {
         #expect(throws: URLGlob.Fault.self) { try URLGlob.expression(for: glob) }
     }
 
     @Test func `any text is refused or gives a valid expression, and gets a valid right form`() throws {
-        let pieces: [String] = "* ** / { } , ? . : // a é ( ) [ ] | + ^ \\ http".split(separator: " ").map(
-            String.init)
+        let pieces: [String] = "* ** / { } , ? . : // a é ( ) [ ] | + ^ \\ http [a [! - 0-9] ="
+            .split(separator: " ").map(String.init)
         var state: UInt64 = 7
         func next(_ bound: Int) -> Int {
             state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407

@@ -1,7 +1,8 @@
 /// Translates a URL pattern with wildcards into a regular expression for `URLPatterns`.
 ///
-/// Shape: `*` is any text within a host or a path segment, `**` is any text, and `{a,b}` is one of several.
-/// Every other character, `?` too, stands for itself. A pattern without a query matches any query.
+/// Shape: `*` is any text within a host or a path segment, `**` is any text, `{a,b}` is one of several, and
+/// `[0-9]` is one character of a class. Every other character, `?` too, stands for itself. A pattern without
+/// a query matches any query.
 package enum URLGlob {
     package struct Fault: Error, Equatable, CustomStringConvertible {
         package let description: String
@@ -59,7 +60,13 @@ package enum URLGlob {
         var expression: String = ""
         var rest: Substring = text
         var depth: Int = 0
+        var isInName: Bool = false
         while let character = rest.popFirst() {
+            if "?&=".contains(character) { isInName = character != "=" && text.first == "?" }
+            if character == "[", let choice = characterClass(&rest, isInName: isInName) {
+                expression += choice
+                continue
+            }
             switch character {
             case "*" where rest.first == "*":
                 rest = rest.drop { $0 == "*" }
@@ -82,5 +89,36 @@ package enum URLGlob {
         }
         guard depth == 0 else { throw Fault(description: "a { has no } in the same part of the URL") }
         return expression
+    }
+
+    /// Consumes a class after its `[`. Nil if the bracket stands for itself, as in an IPv6 host.
+    ///
+    /// URLs have brackets of their own. So unless a class has only ranges, it also matches its own text, as
+    /// in `/[slug]/`, and in a parameter's name nothing else, as in `?filter[color]=`.
+    private static func characterClass(_ rest: inout Substring, isInName: Bool) -> String? {
+        let isNegated: Bool = rest.first == "!" || rest.first == "^"
+        let members: Substring = rest.dropFirst(isNegated ? 1 : 0).prefix {
+            $0.isASCII && ($0.isLetter || $0.isNumber || "-._~".contains($0))
+        }
+        guard !members.isEmpty, rest[members.endIndex...].first == "]" else { return nil }
+        var set: String = ""
+        var hasSingles: Bool = false
+        var unread: Substring = members
+        while let first = unread.popFirst() {
+            if unread.first == "-", let last = unread.dropFirst().first {
+                guard first <= last, first.isNumber == last.isNumber, first.isLowercase == last.isLowercase,
+                    first.isUppercase == last.isUppercase, first.isLetter || first.isNumber
+                else { return nil }
+                set += "\(first)-\(last)"
+                unread = unread.dropFirst(2)
+            } else {
+                set += first == "-" ? #"\-"# : String(first)
+                hasSingles = true
+            }
+        }
+        guard !hasSingles || !isInName else { return nil }
+        rest = rest[members.endIndex...].dropFirst()
+        if isNegated { return "[^/?\(set)]" }
+        return hasSingles ? #"(?:[\#(set)]|\[\#(members.replacing(".", with: #"\."#))\])"# : "[\(set)]"
     }
 }
