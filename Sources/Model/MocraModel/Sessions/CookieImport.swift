@@ -22,7 +22,7 @@ package struct CookieImport: Sendable {
         }
     }
 
-    /// Reads an array of WebExtensions or DevTools cookies, bare or under `cookies`.
+    /// Reads an array of WebExtensions, DevTools or Cookie Quick Manager cookies, bare or under `cookies`.
     private mutating func readJSON(_ text: String) {
         guard let root = try? JSONDocument(text).root else {
             problems.append("invalid JSON; export the cookies again")
@@ -30,19 +30,10 @@ package struct CookieImport: Sendable {
         }
         let list = root["cookies"] ?? root
         for (number, entry) in zip(1..., list.kind == .array ? list.elements : [list]) {
-            guard let name = entry["name"]?.text, let value = entry["value"]?.text,
-                let domain = entry["domain"]?.text
-            else {
+            guard let cookie = Self.cookie(in: entry) else {
                 problems.append("cookie \(number): expected the fields name, value and domain")
                 continue
             }
-            var cookie = Cookie(
-                name, value, domain: domain, includesSubdomains: entry["hostOnly"]?.bool == false,
-                path: entry["path"]?.text ?? "/", isSecure: entry["secure"]?.bool ?? false,
-                expiresAt: ["expirationDate", "expires", "expiry"].compactMap { entry[$0]?.text }.first
-                    .flatMap { CookieFile.expiry($0[...]) })
-            cookie.isHTTPOnly = entry["httpOnly"]?.bool ?? false
-            cookie = CookieFile.normalized(cookie)
             // Crawls store their cookies as cookies.txt, which cannot hold a tab or line break in a path.
             if let fault = cookie.path.utf8.contains(where: { $0 < 0x20 }) ? .controlCharacter : cookie.fault
             {
@@ -51,5 +42,25 @@ package struct CookieImport: Sendable {
                 cookies.append(cookie)
             }
         }
+    }
+
+    /// The members that end in `raw` are Cookie Quick Manager's. It writes its flags as strings, and the
+    /// domain as a URL, such as `https://.example.org/`.
+    private static func cookie(in entry: JSONNode) -> Cookie? {
+        func text(_ names: String...) -> String? { names.lazy.compactMap { entry[$0]?.text }.first }
+        let host: String? = text("Host raw").map {
+            String($0[($0.firstRange(of: "://")?.upperBound ?? $0.startIndex)...].prefix { $0 != "/" })
+        }
+        guard let name = text("name", "Name raw"), let value = text("value", "Content raw"),
+            let domain = text("domain") ?? host
+        else { return nil }
+        var cookie = Cookie(
+            name, value, domain: domain,
+            includesSubdomains: text("hostOnly", "This domain only raw") == "false",
+            path: text("path", "Path raw") ?? "/", isSecure: text("secure", "Send for raw") == "true",
+            expiresAt: text("expirationDate", "expires", "expiry", "Expires raw")
+                .flatMap { CookieFile.expiry($0[...]) })
+        cookie.isHTTPOnly = text("httpOnly", "HTTP only raw") == "true"
+        return CookieFile.normalized(cookie)
     }
 }
