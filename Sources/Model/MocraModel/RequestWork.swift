@@ -39,6 +39,8 @@ package struct RequestWork: Sendable, Equatable {
         package static let fallback: Traits = Traits(rawValue: 8_192)
         /// Its seed had neither a scheme nor a port, so it may fall back to HTTP.
         package static let bareDomain: Traits = Traits(rawValue: 16_384)
+        /// It is for the `www.` host of a bare domain that has refused both connections.
+        package static let afterRefusal: Traits = Traits(rawValue: 32_768)
     }
 
     /// The key in stored `meta`. Versions without this type pass it along unread.
@@ -116,12 +118,18 @@ extension Request {
     /// False where the session's cookies would travel unencrypted, although the user never asked for HTTP.
     package var mayCarryCookies: Bool { url.isSecure || !has(.fallback) }
 
-    /// The URL to name with a final failure. If `www.` has no address either, that is the seed's.
+    /// The URL to name with a final failure. If `www.` has failed in the same way, that is the seed's.
     package func reportedURL(after failure: FetchFailure) -> WebURL {
-        guard failure.kind == .dns, has(.fallback), url.isSecure, url.host.hasPrefix("www.") else {
-            return url
-        }
-        return (try? WebURL("https://" + url.href.dropFirst("https://www.".count))) ?? url
+        let isSame: Bool =
+            has(.afterRefusal) ? failure.kind == .connect : failure.kind == .dns && url.isSecure
+        return isSame ? urlBeforeWWW ?? url : url
+    }
+
+    /// The bare domain's URL whose failure has led to this one at `www.`.
+    package var urlBeforeWWW: WebURL? {
+        guard has(.fallback), url.host.hasPrefix("www.") else { return nil }
+        let rest: Substring = url.href.drop { $0 != "." }.dropFirst()
+        return try? WebURL((has(.afterRefusal) ? "http://" : "https://") + rest)
     }
 
     /// Whether its method only reads.

@@ -80,12 +80,17 @@ final class FailureHandler {
 
     /// Runs the `giveUp` phase, and then ends the page as failed unless a stage has another way.
     private func end(_ attempt: Attempt, _ failure: FetchFailure, isDeadLetter: Bool) async -> Verdict {
+        var (failure, isDeadLetter) = (failure, isDeadLetter)
         for stage in pipeline.giveUp {
             switch stage.giveUp(attempt, after: failure) {
             case nil: break
             case .replace(let next):
                 attempt.next = next
                 return .commit
+            case .restate(let cause):
+                failure = cause
+                attempt.record = FetchRecord(cause, fetchMs: 0, at: .now())
+                if retries.classifier.isDeadLetter(cause, leases.attempts(attempt.id)) { isDeadLetter = true }
             case .refuse(let refusal):
                 attempt.record = FetchRecord(refusal, fetchMs: 0, at: .now())
                 return await steps.handle(refusal, attempt)

@@ -38,4 +38,6 @@ enum GiveUpResult: Sendable {
     case replace(PendingRequest)
     /// The page's step gets this failure, for which the site is not to blame.
     case refuse(FetchFailure)
+    /// The page fails with this cause, of which its own failure was only a consequence.
+    case restate(FetchFailure)
 }
