@@ -125,6 +125,61 @@ def test_a_bare_domain_without_an_address_is_tried_with_www(lab):
         assert rows == {"http://www.shop.test/": "bees", "https://gone.test/": "dns"}
 
 
+@isolated
+@pytest.mark.parametrize("more", [[], ["--list"]])
+def test_a_bare_domain_that_refuses_is_tried_with_www_and_else_keeps_its_failure(lab, more):
+    site_on_port(lab, {"/": article("bees")}, "127.0.0.1", 80)
+    addresses = {"shop.test": "127.0.0.8", "www.shop.test": "127.0.0.1", "down.test": "127.0.0.9"}
+    flags = (*FAST, *Resolver(lab, addresses).flags, "--set=crawler.request_max_retries=0")
+
+    def rows(*arguments, **options):
+        found = map(json.loads, run(lab, "crawl", *arguments, **options).stdout.splitlines())
+        return {row["url"]: row.get("title") or row["error"] for row in found}
+
+    first = rows(*flags, *more, "--state=state", "--from=-", input="shop.test\ndown.test\n")
+    assert first == {"http://www.shop.test/": "bees", "http://down.test/": "connect"}
+    site_on_port(lab, {"/": article("wasps")}, "127.0.0.9", 80)
+    assert rows("--resume=state", "--retry-failed") == {"http://down.test/": "wasps"}
+
+
+@pytest.mark.parametrize(
+    ("target", "expected"),
+    [
+        ("/@rose", {"/@rose", "/@rose/post"}),
+        ("/u/gardens/intro", {"/u/gardens/intro", "/u/gardens/post"}),
+        ("/@gone", {"/@gone", "/login"}),
+        ("/home", {"/home", "/@rose/post", "/@rosemary", "/u/gardens/post", "/u/other"}),
+    ],
+)
+def test_a_subdomain_that_redirects_to_its_section_of_the_parent_host_stays_there(lab, target, expected):
+    def serve(host, path):
+        if path == "/robots.txt":
+            return None
+        if host == "gardens.letters.test" or path == "/@gone":
+            location = web.url("letters.test", "/login" if path == "/@gone" else target)
+            return Reply(status=302, headers={"Location": location})
+        return page(path, ["/@rose/post", "/@rosemary", "/u/gardens/post", "/u/other"])
+
+    web = Web(lab, ["gardens.letters.test", "letters.test"], serve)
+    web.crawl(web.url("gardens.letters.test"), "--state=state", "--max-pages=1", code=4)
+    web.resume("--max-pages=-")
+    assert set(web.pages("letters.test")) == expected
+
+
+def test_a_section_of_the_parent_host_gets_its_pages_from_that_hosts_sitemap(lab):
+    def serve(host, path):
+        if host == "docs.tools.test":
+            moved = Reply(status=301, headers={"Location": web.url("tools.test", "/docs/")})
+            return moved if path == "/" else None
+        if path == "/sitemap.xml":
+            return Reply("{0}docs/a\n{0}jobs\n".format(web.url("tools.test")), "text/plain")
+        return None if path == "/robots.txt" else page(path)
+
+    web = Web(lab, ["docs.tools.test", "tools.test"], serve)
+    web.crawl(web.url("docs.tools.test"), "--sitemap", "--no-state")
+    assert set(web.pages("tools.test")) == {"/docs/", "/sitemap.xml", "/docs/a"}
+
+
 @pytest.mark.parametrize("count", [3_000, 12_000])
 def test_the_best_ranked_sites_come_first(lab, count):
     names = {rank: f"site{rank}.test" for rank in range(1, count)}

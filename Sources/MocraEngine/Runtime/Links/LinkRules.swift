@@ -101,7 +101,7 @@ final class LinkRules: Sendable {
     func keepsPlainLinks(of base: WebURL) -> Bool {
         guard canonicalization.contains(.fragment), original(of: base) == nil,
             base.foldingSpelling == base, droppingParameters(of: base) == nil,
-            linkedFiles == nil || hasInScope(base, module: 0)
+            linkedFiles == nil || hasInScope(base, module: 0), seedScope?.hasSection(onHostOf: base) != true
         else { return false }
         let rules = base.query == nil ? canonicalization.subtracting(.trailingSlash) : canonicalization
         return rules == .default || base.canonicalized(rules) == base.canonicalized()
@@ -130,7 +130,9 @@ final class LinkRules: Sendable {
     /// The first half of a verdict, by scope and depth. It holds for all of a page's plain links.
     func verdict(onHostOf url: WebURL, _ role: LinkRole, module: Int, depth: Int) -> Verdict {
         guard role.keepsToScope else { return Verdict(role: role) }
-        let isInScope = hasInScope(url, module: module)
+        // A section's sitemap is elsewhere on its host.
+        let isInScope =
+            hasInScope(url, module: module) || role == .seed && seedScope?.hasSection(onHostOf: url) == true
         guard isInScope || role == .siteLink && (takesOneHop || linkedFiles?.showsWantedFile(url) == true)
         else {
             return Verdict(role: role, refusal: .scope)
