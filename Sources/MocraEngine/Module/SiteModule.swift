@@ -100,7 +100,7 @@ public struct SiteModule: Module {
             ?? Workflow {
                 page
                 SiteRobots()
-                SiteSitemap()
+                SiteSitemap(relations: relations)
             }
     }
 
@@ -230,7 +230,7 @@ struct SitePage: Node, SitemapReadingNode {
         let found =
             response.isTruncated
             ? NodeOutput.requests([SiteSitemap.refetch(response.url)])
-            : SiteSitemap.read(response, saving: features?.saving).output
+            : SiteSitemap.read(response, saving: features?.saving, relations: relations).output
         let endsAtEntries = seedEntries == .endingAtFeedEntries && format?.isFeed == true
         output.follow(entriesOf: found) { request in
             request.isStep = !SiteSitemap.isFile(request)
@@ -259,7 +259,7 @@ struct SitePage: Node, SitemapReadingNode {
         if SiteSitemap.mayBeSitemap(response) {
             // Sitemaps have a larger size limit than pages.
             if response.isTruncated { return .requests([SiteSitemap.refetch(response.url)]) }
-            let sitemap = SiteSitemap.read(response, saving: features?.saving)
+            let sitemap = SiteSitemap.read(response, saving: features?.saving, relations: relations)
             if sitemap.listsAnything { return sitemap.output }
             for warning in sitemap.output.warnings { output.warn(warning) }
         }

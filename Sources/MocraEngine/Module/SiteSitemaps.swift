@@ -76,6 +76,8 @@ struct SiteSitemap: Node {
 
     /// Set if the crawl saves files, which then include enclosures and images.
     var saving: FileSaving?
+    /// As `SiteModule.relations`.
+    var relations: [String] = []
 
     /// Never called: `request(_:level:pages:)` creates this step's requests.
     func generate(_ input: Never, _ context: GenerateContext) async throws -> [Request] {}
@@ -90,7 +92,7 @@ struct SiteSitemap: Node {
     }
 
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
-        let sitemap = Self.read(response, saving: saving)
+        let sitemap = Self.read(response, saving: saving, relations: relations)
         guard !sitemap.listsAnything, response.isHTML else { return sitemap.output }
         var output = response.meta[Self.guessKey] == nil ? sitemap.output : Self.missing(response.url)
         output.follow(contentsOf: Self.displacedPage(response))
@@ -305,10 +307,12 @@ struct SiteSitemap: Node {
 
     /// Returns one item for the sitemap, and requests for its entries. If parsing fails, the item has the
     /// error, and the entries before it are still followed.
-    static func read(_ response: borrowing Response, saving: FileSaving? = nil) -> (
-        output: NodeOutput, listsAnything: Bool
-    ) {
-        let limits = SitemapLimits()
+    static func read(_ response: borrowing Response, saving: FileSaving? = nil, relations: [String] = [])
+        -> (output: NodeOutput, listsAnything: Bool)
+    {
+        var translations = SitemapTranslations(relations)
+        var limits = SitemapLimits()
+        limits.translationsMax = translations.countMax
         let level = response.meta[levelKey].flatMap { Int($0) } ?? 0
         let pages = response.meta[pagesKey].map { NodeKey($0) } ?? SitePage.key
         var parser = SitemapParser(limits, isJSONFeed: isJSONFeed(response))
@@ -322,6 +326,10 @@ struct SiteSitemap: Node {
         var output = NodeOutput()
         let (url, base) = (response.url, response.request.sentURL)
         let now = response.fetchedAt
+        func addPage(_ url: WebURL) {
+            page.url = url
+            if requests.count < MoreEntries.sliceCount { requests.append(page) } else { more.append(page) }
+        }
         let take = { (entry: SitemapEntry) in
             if let saving { files += Self.files(of: entry, in: base, saving) }
             guard let target = entry.url(in: base) else {
@@ -332,13 +340,12 @@ struct SiteSitemap: Node {
             // Relative entries may resolve to far more than the file has.
             case _ where more.bytes > 4 * limits.decodedBytesMax: unusable += 1
             case .page:
-                page.url = target
                 page.priority = SitemapPriority.request(entry, now: now)
-                guard requests.count < MoreEntries.sliceCount else { return more.append(page) }
-                requests.append(page)
-                if let time = entry.lastModified {
+                if let time = entry.lastModified, requests.count < MoreEntries.sliceCount {
                     output.announcements.append((target.foldingSpelling, time))
                 }
+                addPage(target)
+                translations.new(of: entry, at: target, in: base).forEach(addPage)
             case .sitemap where level < limits.indexDepthMax:
                 let nested = Self.request(target, level: level + 1, pages: pages)
                 guard requests.count < MoreEntries.sliceCount else { return more.append(last(nested)) }

@@ -37,12 +37,13 @@ extension Response {
     }
 }
 
-private struct LinkRelation {
+/// A link type as `Response.links(rel:)` names it.
+package struct LinkRelation {
     private let type: String
     /// Nil unless translations are wanted; empty for any language.
     private let language: String?
 
-    init(_ text: String) {
+    package init(_ text: String) {
         let parts = text.lowercased().split(separator: "=", maxSplits: 1).map(String.init)
         let isTranslation = parts.first == "hreflang"
         type = isTranslation ? "alternate" : text.lowercased()
@@ -51,7 +52,7 @@ private struct LinkRelation {
 
     static func types(_ rel: String) -> [Substring] { rel.lowercased().split(whereSeparator: \.isWhitespace) }
 
-    func matches(_ rel: String, language found: String?) -> Bool {
+    package func matches(_ rel: String, language found: String?) -> Bool {
         guard Self.types(rel).contains(type[...]) else { return false }
         guard let language else { return true }
         guard let found = found?.lowercased() else { return false }

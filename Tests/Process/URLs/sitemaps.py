@@ -192,3 +192,23 @@ def test_host_names_are_reversed_if_the_header_says_so(lab: Lab) -> None:
     table = f"#harmonicc_pos\t#host_rev\t#n_hosts\n1\t{reversed_host}\t3\n"
     for flags in ([], ["--list"]):
         assert seeds(lab, table, "--allow-private", *flags)[0] == [site.url + "/"]
+
+
+@pytest.mark.parametrize(
+    ("flags", "expected"),
+    [
+        (["--sitemap"], "/en"),
+        (["--sitemap", "--follow-rel=hreflang"], "/de-CH /en /fr"),
+        (["--follow-rel=hreflang=de"], "/de-CH /en"),
+    ],
+)
+def test_follow_rel_takes_a_sitemaps_translations(lab, flags, expected):
+    versions = "".join(
+        f'<xhtml:link rel="alternate" hreflang="{name}" href="/{name}"/>' for name in ("en", "de-CH", "fr")
+    )
+    entry = f'<url>{versions}<xhtml:link rel="alternate" media="handheld" href="/m"/><loc>/en</loc></url>'
+    pages = {path: links() for path in ("/", "/en", "/de-CH", "/fr", "/m")}
+    site = Site(lab, {**pages, "/sitemap.xml": Reply(f"<urlset>{entry}</urlset>", XML)})
+    seed = "/" if "--sitemap" in flags else "/sitemap.xml"
+    run(lab, "crawl", site.url + seed, *flags, *FAST, "--no-state")
+    assert sorted(path for path in site.paths if path in pages and path != "/") == expected.split()

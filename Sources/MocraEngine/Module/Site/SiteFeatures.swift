@@ -109,7 +109,8 @@ package final class SiteFeatures: Sendable {
         pages.rules = StepRules(
             reach: links == nil ? .scope : .beyondScope, saving: saving, savesBeyondScope: false,
             readsSavedBodies: page.usesSitemaps, readsPDFs: content != nil)
-        let nodes = [pages, ErasedNode(SiteRobots()), ErasedNode(SiteSitemap(saving: saving))]
+        let sitemaps = SiteSitemap(saving: saving, relations: page.relations)
+        let nodes = [pages, ErasedNode(SiteRobots()), ErasedNode(sitemaps)]
         guard !assets.isEmpty || saving != nil else { return Workflow(nodes: nodes) }
         var embedded = ErasedNode(SiteAsset(page: page, features: self))
         embedded.rules = StepRules(reach: .beyondScope, saving: saving)

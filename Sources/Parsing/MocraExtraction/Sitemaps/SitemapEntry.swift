@@ -17,6 +17,13 @@ package struct SitemapEntry: Sendable, Equatable {
         package var type: String
     }
 
+    /// The page in another language, from a sitemap's `xhtml:link`.
+    package struct Translation: Sendable, Equatable {
+        package var location: String
+        package var rel: String
+        package var language: String
+    }
+
     package var kind: Kind
     /// As written, without white space around it.
     package var location: String
@@ -25,6 +32,7 @@ package struct SitemapEntry: Sendable, Equatable {
     /// 0…1; nil if it is missing or invalid.
     var priority: Double?
     package var files: [File] = []
+    package var translations: [Translation] = []
     /// The values of `xml:base` that apply, the outermost first.
     var bases: [String] = []
 
@@ -73,6 +81,8 @@ package struct SitemapLimits: Sendable, Equatable {
     var ratioMax: UInt32 = 200
     /// The maximum nesting of sitemap indexes. The protocol allows one level, but real sites use two.
     package var indexDepthMax = 3
+    /// The most translations to read of one entry.
+    package var translationsMax: Int = 0
 
     package init() {}
 }

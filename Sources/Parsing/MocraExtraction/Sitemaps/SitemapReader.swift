@@ -28,6 +28,7 @@ struct SitemapReader: Sendable {
         var date: [UInt8] = []
         var priority: [UInt8] = []
         var files: [(location: [UInt8], type: [UInt8])] = []
+        var translations: [SitemapEntry.Translation] = []
         var field: Field?
         /// The depth of the element that holds the field.
         var fieldDepth = 0
@@ -151,6 +152,14 @@ struct SitemapReader: Sendable {
                 field = .location
             }
             open.bases = bases.map(\.reference)
+        case (.sitemap, "link") where open.translations.count < limits.translationsMax:
+            guard let href = attributes.href, href.count <= limits.locationBytesMax,
+                let language = attributes.hreflang
+            else { break }
+            open.translations.append(
+                SitemapEntry.Translation(
+                    location: Self.trimmed(href), rel: Self.trimmed(attributes.rel ?? []),
+                    language: Self.trimmed(language)))
         case (.rss, "enclosure"): Self.add(attributes.url, attributes.type, to: &open)
         case (.rss, "content"), (.atom, "content"):
             // The element of Media RSS.
@@ -271,8 +280,8 @@ struct SitemapReader: Sendable {
             SitemapEntry(
                 kind: open.kind, location: location,
                 lastModified: CalendarDate.parse(Self.trimmed(open.date)),
-                priority: weight.flatMap { (0...1).contains($0) ? $0 : nil }, files: files, bases: open.bases)
-        )
+                priority: weight.flatMap { (0...1).contains($0) ? $0 : nil }, files: files,
+                translations: open.translations, bases: open.bases))
     }
 
     private static func trimmed(_ bytes: [UInt8]) -> String {

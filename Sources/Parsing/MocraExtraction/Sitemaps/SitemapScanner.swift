@@ -28,6 +28,7 @@ struct SitemapScanner: Sendable {
         var htmlURL: [UInt8]?
         var base: [UInt8]?
         var about: [UInt8]?
+        var hreflang: [UInt8]?
     }
 
     private enum State: Sendable {
@@ -268,6 +269,7 @@ struct SitemapScanner: Sendable {
         case "htmlurl": attributes.htmlURL = value
         case "base" where attributeName.starts(with: "xml:".utf8): attributes.base = value
         case "about": attributes.about = value
+        case "hreflang": attributes.hreflang = value
         default: break
         }
     }
