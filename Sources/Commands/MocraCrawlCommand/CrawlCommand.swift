@@ -128,8 +128,8 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained, CustomRefle
         continued: [String] = [], held: CrawlState? = nil, scheduleDirectory: String? = nil
     ) throws -> (Engine, RunOptions, CrawlPlan, CrawlState?) {
         var list = try StartList(
-            urls: urls, from: seeds.from, column: seeds.urlColumn, isList: seeds.list,
-            isPersistent: !storage.noState)
+            urls: urls, from: seeds.from, column: seeds.urlColumn, encoding: seeds.encoding,
+            isList: seeds.list, isPersistent: !storage.noState)
         var (plan, state, goesOn) = try openState(list, held: held)
         let suffixes = try state?.chooseSuffixList(isResumed: goesOn)
         plan = plan.datingOutputs()

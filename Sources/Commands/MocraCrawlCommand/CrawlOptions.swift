@@ -7,8 +7,8 @@ extension CrawlCommand {
             help: ArgumentHelp(
                 """
                 Read seed URLs or domains from a file. It may be text, CSV, TSV, JSON, JSON Lines, a \
-                sitemap, a feed or OPML, also in gzip, zstd or ZIP. Use - for standard input, or an s3:// \
-                URL. Repeatable.
+                sitemap, a feed, OPML or exported bookmarks, also in gzip, zstd or ZIP. Use - for standard \
+                input, or an s3:// URL. Repeatable.
                 """, valueName: "file"))
         var from: [String] = []
         @Option(
@@ -16,6 +16,11 @@ extension CrawlCommand {
                 "The column or JSON member of --from with the URLs, by name or number (default: detected).",
                 valueName: "name"))
         var urlColumn: String?
+        @Option(
+            help: ArgumentHelp(
+                "The character encoding of --from, such as windows-1252 or shift_jis (default: UTF-8).",
+                valueName: "name"))
+        var encoding: String?
         @Flag(
             help: """
                 Fetch exactly the inputs of --from. Writes one row for each, follows redirects to any host, \

@@ -16,6 +16,8 @@ package struct CrawlPlan: Codable, Equatable {
     var starts: [String] = []
     /// The copies of large seed lists, whose URLs follow `starts`; nil without any.
     package var seedFiles: [SeedFile.Record]?
+    /// The rows that the seed lists have lost; nil for none.
+    var unreadableSeeds: UnreadableSeeds?
     var output: String?
     var depth: String?
     var maxPages: String?

@@ -52,6 +52,7 @@ extension CrawlCommand {
         site.relations = plan.followRel ?? []
         site.changes = changes
         site.ranks = ranks
+        site.unreadableSeeds = plan.unreadableSeeds
         site.namedStarts = try plan.namedStarts.orEmpty.map { try WebURL($0) }
         let depth: Int? = engine.configuration.frontier.maxDepth
         if changes != nil && plan.tracksSeedEntries != true
@@ -74,6 +75,7 @@ extension CrawlCommand {
         if plan.isList != true {
             overrides.seeds = try plan.starts.map { Seed(try WebURL($0), isBareDomain: bare.contains($0)) }
         }
+        overrides.unreadableSeeds = plan.unreadableSeeds
         overrides.headers = try headers(plan)
         overrides.hosts = try allowedHosts(plan)
         overrides.findsSitemaps = plan.sitemap
@@ -183,6 +185,7 @@ extension CrawlPlan {
     /// The copies of the crawl's large seed lists. Records `list` unless it is small or already among them.
     mutating func openSeedFiles(adding list: inout StartList, in directory: String?) throws -> [SeedFile] {
         let added = try list.copyRest(to: directory)
+        unreadableSeeds = list.unreadable ?? unreadableSeeds
         guard let directory else { return added.map { [$0] } ?? [] }
         if let record = added?.record, seedFiles?.contains(record) != true {
             // The line numbers of two lists would be ambiguous.

@@ -18,6 +18,8 @@ struct ListFile {
     private var inputs: (first: [ListInput], reader: SeedReader)?
     /// With `--list`, standard input if it is no file.
     private(set) var pipe: PipedInputs?
+    /// Without `--list`, the rows that were lost to their encoding, once all have been read.
+    private(set) var unreadable: UnreadableSeeds?
     /// Whether the command has no URL arguments.
     private let isOnlySource: Bool
     private let name: String
@@ -27,15 +29,17 @@ struct ListFile {
     /// - Parameters:
     ///   - isList: Whether every row is an input, valid or not. `seeds` then has the first valid one.
     ///   - countMax: A list with more seeds is streamed.
-    init(_ path: String, isList: Bool, isPersistent: Bool, isOnlySource: Bool, countMax: Int, column: String?)
-        throws
-    {
+    init(
+        _ path: String, isList: Bool, isPersistent: Bool, isOnlySource: Bool, countMax: Int, column: String?,
+        encoding: String?
+    ) throws {
         self.column = column
         self.isOnlySource = isOnlySource
         name =
             path == "-"
             ? "standard input" : RemoteFiles.store(for: path) == nil ? path : RemoteFiles.place(of: path)
-        let text = try open(path, bytesMax: isPersistent ? Self.streamedBytesMax : SeedList.bytesMax)
+        let text = try open(
+            path, encoding: encoding, bytesMax: isPersistent ? Self.streamedBytesMax : SeedList.bytesMax)
         // A compressed stream is checked to its end first, as a file is.
         if isList, path == "-", Self.hasPipedInput, !text.isCompressed {
             try readFirstPipedInputs(text)
@@ -145,7 +149,7 @@ struct ListFile {
         if listed.isEmpty { Terminal.printError("mocra: \(name) contains no URLs") }
     }
 
-    private func open(_ path: String, bytesMax: Int) throws -> TextReader {
+    private func open(_ path: String, encoding: String?, bytesMax: Int) throws -> TextReader {
         guard !["http://", "https://"].contains(where: path.lowercased().hasPrefix) else {
             throw ExitError(
                 ExitError.wrongUse,
@@ -157,13 +161,14 @@ struct ListFile {
                 path == "-"
                 ? FileBytes(descriptor: STDIN_FILENO, name: name)
                 : try RemoteFiles.openList(at: path, orPath: path, bytesMax: bytesMax)
-            return try TextReader(list: file, bytesMax: bytesMax)
+            return try TextReader(list: file, bytesMax: bytesMax, encoding: encoding)
         } catch {
             throw ExitError(ExitError.wrongUse, "--from \(error)")
         }
     }
 
-    private func report(_ reader: SeedReader) {
+    private mutating func report(_ reader: SeedReader) {
+        unreadable = reader.unreadable
         for warning in reader.warnings { Terminal.printError("mocra: \(name): \(warning)") }
         for problem in reader.problems { Terminal.printError("mocra: \(name), \(problem); skipped") }
     }

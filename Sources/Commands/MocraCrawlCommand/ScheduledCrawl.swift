@@ -121,7 +121,7 @@ actor ScheduledCrawl {
         }
         var list = try StartList(
             urls: command.urls, from: command.seeds.from, column: command.seeds.urlColumn,
-            isList: command.seeds.list, isPersistent: true)
+            encoding: command.seeds.encoding, isList: command.seeds.list, isPersistent: true)
         try list.readRest { _ in }
         let named = list.seeds
         var probe = command

@@ -16,18 +16,20 @@ struct StartList {
     private var ranked: [Seed] = []
 
     /// - Parameter isList: Whether every row is an input, valid or not. `seeds` then has the first valid one.
-    init(urls arguments: [String], from paths: [String], column: String?, isList: Bool, isPersistent: Bool)
-        throws
-    {
+    init(
+        urls arguments: [String], from paths: [String], column: String?, encoding: String?, isList: Bool,
+        isPersistent: Bool
+    ) throws {
         try self.init(
-            seeds: try arguments.map { try Seed(argument: $0) }, from: paths, column: column, isList: isList,
-            isPersistent: isPersistent, inMemoryCountMax: ListFile.inMemoryCountMax)
+            seeds: try arguments.map { try Seed(argument: $0) }, from: paths, column: column,
+            encoding: encoding, isList: isList, isPersistent: isPersistent,
+            inMemoryCountMax: ListFile.inMemoryCountMax)
     }
 
     /// - Parameter inMemoryCountMax: Lists with more seeds than this are streamed.
     init(
-        seeds arguments: [Seed], from paths: [String], column: String?, isList: Bool, isPersistent: Bool,
-        inMemoryCountMax: Int
+        seeds arguments: [Seed], from paths: [String], column: String?, encoding: String?, isList: Bool,
+        isPersistent: Bool, inMemoryCountMax: Int
     )
         throws
     {
@@ -37,14 +39,16 @@ struct StartList {
             throw ExitError(
                 ExitError.wrongUse, "--list takes its inputs from --from FILE, or from - for standard input")
         }
-        guard column == nil || !paths.isEmpty else {
-            throw ExitError(ExitError.wrongUse, "--url-column requires --from FILE")
+        guard column == nil && encoding == nil || !paths.isEmpty else {
+            throw ExitError(
+                ExitError.wrongUse, "\(column == nil ? "--encoding" : "--url-column") requires --from FILE")
         }
         var known: Set<String> = []
         for path in paths where known.insert(path).inserted {
             let file = try ListFile(
                 path, isList: isList, isPersistent: isPersistent, isOnlySource: arguments.isEmpty,
-                countMax: max(0, inMemoryCountMax + arguments.count - seeds.count), column: column)
+                countMax: max(0, inMemoryCountMax + arguments.count - seeds.count), column: column,
+                encoding: encoding)
             if !isList || seeds.isEmpty { seeds += file.seeds }
             columns += file.columns.filter { [columns] in !columns.contains($0) }
             files.append(file)
@@ -60,6 +64,11 @@ struct StartList {
 
     /// With `--list`, standard input if it is no file and the only list.
     var pipe: PipedInputs? { files.count == 1 ? files[0].pipe : nil }
+
+    /// The seeds that were lost to their encoding. Call it after `copyRest`.
+    var unreadable: UnreadableSeeds? {
+        files.reduce(into: nil) { UnreadableSeeds.add($1.unreadable, to: &$0) }
+    }
 
     /// Copies the rest of large lists to a state directory, or to memory without one. Nil for small lists.
     mutating func copyRest(to directory: String?) throws -> SeedFile? {

@@ -5,6 +5,7 @@ package struct ModuleOverrides: Sendable {
     /// With `streamedSeeds`, they replace the module's `start`.
     package var seeds: [Seed] = []
     package var streamedSeeds: StreamedSeeds?
+    package var unreadableSeeds: UnreadableSeeds?
     /// They replace the module's and its steps' headers of the same names.
     package var headers: [HeaderField] = []
     /// Non-nil turns the cookie jar on.
@@ -112,6 +113,7 @@ struct DeclaredDefinition: Sendable {
         starts.inputs?.removeAll()
         starts.streamed = overrides.streamedSeeds
         starts.ranks = nil
+        starts.unreadable = overrides.unreadableSeeds
         return starts
     }
 

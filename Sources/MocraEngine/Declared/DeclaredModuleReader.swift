@@ -247,7 +247,11 @@ struct DeclaredModuleReader {
                 if let sitemap { builder.starts.sitemaps.append(sitemap) }
                 let list = source.text("from")
                 let column = source.text("url_column")
-                if let list { problems += addSeeds(inFile: list, column: column, to: builder, source) }
+                let encoding = source.text("encoding")
+                if let list {
+                    problems += addSeeds(
+                        inFile: list, column: column, encoding: encoding, to: builder, source)
+                }
                 source.finish()
                 if sitemap == nil, list == nil {
                     source.fault("", "accepted: { sitemap = URL }, { from = FILE }")
@@ -271,7 +275,8 @@ struct DeclaredModuleReader {
 
     /// Returns the list's invalid rows.
     private func addSeeds(
-        inFile name: String, column: String?, to builder: DeclaredStartsBuilder, _ table: TableReader
+        inFile name: String, column: String?, encoding: String?, to builder: DeclaredStartsBuilder,
+        _ table: TableReader
     )
         -> [String]
     {
@@ -279,7 +284,7 @@ struct DeclaredModuleReader {
         do {
             let file = try RemoteFiles.openList(at: name, orPath: path, bytesMax: SeedList.bytesMax)
             builder.starts.files.append(path)
-            return try builder.add(file, named: name, column: column)
+            return try builder.add(file, named: name, column: column, encoding: encoding)
         } catch {
             table.fault("from", "\(error)")
             return []

@@ -13,6 +13,7 @@ struct DeclaredStarts: Sendable {
     var streamed: StreamedSeeds?
     /// Nil if no list has a rank column.
     var ranks: DomainRanks?
+    var unreadable: UnreadableSeeds?
     /// Whether the seeds' robots.txt files are searched for sitemaps.
     var findsSitemaps: Bool = false
     /// A hash of the module's definition and all its seeds.
@@ -63,17 +64,20 @@ final class DeclaredStartsBuilder {
     /// Adds the seeds of a list, and returns its invalid rows.
     ///
     /// Errors: `TextFileError`.
-    func add(_ file: FileBytes, named name: String, column: String?) throws -> [String] {
-        var reader = try SeedReader(try TextReader(list: file, bytesMax: SeedList.bytesMax), column: column)
+    func add(_ file: FileBytes, named name: String, column: String?, encoding: String?) throws -> [String] {
+        let text = try TextReader(list: file, bytesMax: SeedList.bytesMax, encoding: encoding)
+        var reader = try SeedReader(text, column: column)
         if starts.inputs == nil {
             while let seed = try reader.next() { try add(seed) }
         } else {
             while let input = try reader.nextInput() { try add(input) }
         }
-        starts.warnings += reader.warnings.map {
-            "\(name): " + $0.replacing("--url-column", with: "url_column")
+        func namingKeys(_ message: String) -> String {
+            message.replacing("--url-column", with: "url_column").replacing("--encoding", with: "encoding")
         }
-        return reader.problems.map { "\(name), \($0)" }
+        UnreadableSeeds.add(reader.unreadable, to: &starts.unreadable)
+        starts.warnings += reader.warnings.map { "\(name): \(namingKeys($0))" }
+        return reader.problems.map { "\(name), \(namingKeys($0))" }
     }
 
     /// Call it once.

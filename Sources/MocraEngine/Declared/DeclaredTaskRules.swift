@@ -12,6 +12,7 @@ extension TaskRules {
         self.seeds = { seeds + stepURLs }
         streamedSeeds = nodes[0].starts?.streamed
         domainRanks = nodes[0].starts?.ranks
+        unreadableSeeds = nodes[0].starts?.unreadable
         if nodes[0].starts?.findsSitemaps == true { requestsVariant = "sitemaps" }
         // A task's seeds define the scope, unless the scope is all that confines a secret. A task must not
         // widen such a scope.

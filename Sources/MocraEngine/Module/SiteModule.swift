@@ -38,6 +38,7 @@ public struct SiteModule: Module {
     package var seedEntries: SeedEntries = .followed
     /// The ranks of its seeds, for a run that does not store them.
     package var ranks: DomainRanks?
+    package var unreadableSeeds: UnreadableSeeds?
     /// Link types to follow besides the usual ones, as `Response.links(rel:)` names them.
     package var relations: [String] = []
     /// Set to emit only the items that changed, with a text that changes whenever the extraction does.
@@ -118,6 +119,7 @@ extension SiteModule: SeededModule {
         }
         rules.streamedSeeds = streamedSeeds
         rules.domainRanks = ranks
+        rules.unreadableSeeds = unreadableSeeds
         rules.duplicates = features?.content?.duplicates.map(DuplicateIndex.init)
         if usesSitemaps { rules.requestsVariant = Self.sitemapsVariant }
         return rules

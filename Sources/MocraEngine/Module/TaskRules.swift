@@ -18,6 +18,8 @@ struct TaskRules: Sendable {
     var streamedSeeds: StreamedSeeds?
     /// The ranks from the module's own seed lists. They order an open crawl.
     var domainRanks: DomainRanks?
+    /// The rows that those lists have lost.
+    var unreadableSeeds: UnreadableSeeds?
     /// Names what `requests` makes of a seed. A resumed run streams its seeds again if this has changed.
     var requestsVariant = "pages"
     /// Set if the module drops pages whose content another page has.

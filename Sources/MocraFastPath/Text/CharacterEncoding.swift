@@ -86,6 +86,28 @@ package enum CharacterEncoding: Sendable, Equatable {
         }
     }
 
+    /// How many of a stream's bytes can be decoded without those that follow.
+    ///
+    /// In the legacy multibyte encodings, a line ending is never part of another character, and ISO-2022-JP
+    /// is back in its initial state there. In the others, `>` and the bytes below the digits are as safe.
+    /// More than 1 MiB without such a byte counts whole, even if that splits a character.
+    package func decodableCount(of bytes: [UInt8]) -> Int {
+        switch self {
+        case .utf8, .windows1252: return bytes.count
+        case .utf16LittleEndian, .utf16BigEndian:
+            let count: Int = bytes.count & ~1
+            let highByte: Int = self == .utf16LittleEndian ? count - 1 : count - 2
+            // A high surrogate waits for its low one.
+            return count > 0 && bytes[highByte] & 0xFC == 0xD8 ? count - 2 : count
+        case .legacy(let legacy):
+            let hasState: Bool = legacy.kind == .iso2022JP
+            let last: Int? = bytes.lastIndex {
+                hasState ? $0 == 0x0A || $0 == 0x0D : $0 < UInt8(ascii: "0") || $0 == UInt8(ascii: ">")
+            }
+            return last.map { $0 + 1 } ?? (bytes.count > 1 << 20 ? bytes.count : 0)
+        }
+    }
+
     /// `highByte` is the index of the more significant byte in a code unit. A trailing odd byte and an
     /// unpaired surrogate each become U+FFFD.
     private static func decodeUTF16(_ bytes: Span<UInt8>, highByte: Int) -> [UInt8] {

@@ -40,6 +40,15 @@ struct ListLineTests {
         #expect(inputs(text).map(\.url.path).joined(separator: " ") == paths)
     }
 
+    @Test(arguments: [
+        ("id,url\n1,@1\n# 2,@2\n#3,@3\n4,@4\n", "/1 /4"), ("#1,@1\n2,@2\n,@3\n## 4,@4\n", "/2 /3"),
+        ("#;url\n\"1\";@1\n#\"2\";@2\n# gone;@3\n", "/1"), ("id,url\n1,@1\n#N/A,@2\n#NV,@3\n", "/1 /2 /3"),
+        ("#1,@1\n#2,@2\n", "/1 /2"), ("id,url\n1,@1\nbarn,@2\n#3,@3\n", "/1 /2 /3"),
+    ])
+    func `a hash disables a row only in a numbered table`(text: String, paths: String) {
+        #expect(inputs(text).map(\.url.path).joined(separator: " ") == paths)
+    }
+
     @Test func `a row of many cells is invalid, and is not split to its end`() {
         let row = "@2" + String(repeating: ",", count: 20_000)
         #expect(inputs("url,c\n@1,x\n\(row)\n@3,y\n").map(\.isValid) == [true, false, true])
@@ -47,14 +56,58 @@ struct ListLineTests {
         #expect(rows.next()?.cells.count == 8_192)
     }
 
-    @Test func `invalid bytes cost a seed only in its URL, and an input in any cell`() throws {
+    @Test func `invalid bytes cost a row only in its URL`() throws {
         let text = "url,c\nhttp://a.test/1,caf\u{E9}\nhttp://a.test/\u{E9},x\nhttp://a.test/3,\"x\n\u{E9}\"\n"
         let bytes = text.utf16.map { UInt8($0) }
         let list = try seedList(bytes)
         #expect(list.urls.map(\.path) == ["/1", "/3"])
-        #expect(list.warnings == ["line 2: " + TextFile.encodingProblem])
-        #expect(list.problems == ["line 3: " + TextFile.encodingProblem])
-        #expect(inputs(bytes).map(\.problem) == Array(repeating: TextFile.encodingProblem, count: 3))
+        #expect(list.warnings == ["line 2: " + SeedList.encodingWarning])
+        #expect(list.problems == ["line 3: " + SeedList.unreadableProblem])
+        #expect(inputs(bytes).map(\.problem) == ["", SeedList.unreadableProblem, ""])
+    }
+
+    @Test func `a domain with an invalid byte is no header`() {
+        let bytes = "Firma;Netz\nA;b\u{FC}cher.test\nB;b.test\n".utf16.map { UInt8($0) }
+        #expect(inputs(bytes).map(\.problem) == [SeedList.unreadableProblem, ""])
+    }
+
+    @Test func `random bookmarks are read alike in any two parts`() {
+        let pieces: [String] = [
+            "<DL>", "</DL>", "<DT>", "<A HREF=\"", "<A>", "http://a.test/", "\"", ">", "&amp;", "&", "<!--",
+            "-->",
+            "\n", "é", "<", "javascript:", " ICON=",
+        ]
+        let head: String = "<!DOCTYPE NETSCAPE-Bookmark-file-1><DL>"
+        var state: UInt64 = 11
+        func next(_ bound: Int) -> Int {
+            state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
+            return Int(state >> 33) % bound
+        }
+        for _ in 0..<500 {
+            let rest: [UInt8] = Array((0...next(60)).map { _ in pieces[next(pieces.count)] }.joined().utf8)
+            let found: [[ListInput]] = [0, next(rest.count)].map { cut in
+                var parser = XMLSeedParser(Array(head.utf8) + rest[..<cut], isLast: false, column: nil)
+                parser.append(Array(rest[cut...]), isLast: true)
+                return Array(AnyIterator { parser.parseInput() })
+            }
+            #expect(found[0] == found[1])
+        }
+    }
+
+    @Test func `a cookie manager's export keeps each cookie's domain, flags and expiry`() throws {
+        let text: String = """
+            [{"Host raw": "https://.a.test/app", "Name raw": "sid", "Path raw": "/app", "Content raw": "x%2F",
+              "Expires raw": "4000000000", "Send for raw": "true", "HTTP only raw": "true",
+              "This domain only raw": "false"},
+             {"Host raw": "http://www.b.test/", "Name raw": "n", "Content raw": "1", "Expires raw": "0",
+              "Send for raw": "false", "This domain only raw": "true"}]
+            """
+        let file = CookieImport(try TextFile(Array(text.utf8), name: "a"))
+        #expect(
+            CookieFile.text(of: file.cookies).split(separator: "\n").dropFirst() == [
+                "#HttpOnly_.a.test\tTRUE\t/app\tTRUE\t4000000000\tsid\tx%2F",
+                "www.b.test\tFALSE\t/\tFALSE\t0\tn\t1",
+            ])
     }
 
     @Test(arguments: [

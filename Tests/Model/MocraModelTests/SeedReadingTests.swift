@@ -34,6 +34,26 @@ struct SeedReadingTests {
         }
     }
 
+    @Test(arguments: [
+        ("shift_jis", [0x95, 0x5C, 0x83, 0x7C] as [UInt8], "表ポ"), ("windows-1252", [0xE9, 0x80], "é€"),
+        ("gb18030", [0x81, 0x30, 0x81, 0x30], "\u{80}"),
+        ("iso-2022-jp", [0x1B, 0x24, 0x42, 0x24, 0x22, 0x1B, 0x28, 0x42], "あ"),
+    ])
+    func `a named encoding gives the same lines in chunks of any size`(
+        label: String, cell: [UInt8], text: String
+    ) throws {
+        let bytes: [UInt8] = cell + [0x2C] + cell + [0x0D, 0x0A] + cell
+        for size in 1...bytes.count {
+            var decoder = LineDecoder(name: "a", encoding: try #require(CharacterEncoding(label: label)))
+            var decoded: [UInt8] = []
+            for start in stride(from: 0, through: bytes.count, by: size) {
+                let chunk = Array(bytes[start...].prefix(size))
+                decoded += try decoder.decode(chunk, isLast: chunk.count < size)
+            }
+            #expect(TextFile.lines(of: decoded).map(\.text) == ["\(text),\(text)", text], "size \(size)")
+        }
+    }
+
     @Test
     func `a CSV seed list keeps its rows, line numbers and multi-line cells across read buffers`() throws {
         var text = "note,url\r\n"

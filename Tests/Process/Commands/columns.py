@@ -31,13 +31,13 @@ def test_a_line_that_is_not_utf_8_is_reported_and_not_guessed(lab: Lab) -> None:
     site = Site(lab, {"/": Reply("home")})
     write(lab, "a.txt", f"# Müll\n{site.url}/\n{site.url}/café\n".encode("cp1252"))
     for flags, problem in [
-        (["--from=a.txt"], "a.txt, line 3: the text is not UTF-8; save the file as UTF-8"),
+        (["--from=a.txt"], "a.txt, line 3: the URL is in another encoding"),
         ([site.url, "--exclude-from=a.txt"], "line 3: the text is not UTF-8"),
         ([site.url, "--cookie-file=a.txt"], "line 3: the text is not UTF-8"),
     ]:
-        done = run(lab, "crawl", *flags, *FAST, "--no-state", code=0 if len(flags) == 1 else 2)
+        done = run(lab, "crawl", *flags, *FAST, "--no-state", code=3 if len(flags) == 1 else 2)
         assert problem in done.stderr, done.stderr
-    assert "save the file as UTF-8" in rows(lab, "a.txt")[1]["message"]
+    assert "save the file as UTF-8" in rows(lab, "a.txt", code=3)[1]["message"]
     assert set(site.paths) == {"/robots.txt", "/"}
 
 

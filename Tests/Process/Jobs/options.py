@@ -71,6 +71,7 @@ def samples(lab, site):
         "urls": [site.other],
         "from": ["--from", seeds],
         "url-column": ["--from", file("two.csv", f"url,b\n{site.url},{site.other}/one"), "--url-column", "b"],
+        "encoding": ["--from", file("latin.txt", f"{site.other}/é\n"), "--encoding", "windows-1252"],
         "no-offsite-files": [*save, "--save-match", "bin$|/$", "--no-offsite-files"],
         "tar-member": ["-o", "OUT/more/files.tar", "--tar-member", "jpg"],
         "list": ["--list", "--from", seeds],

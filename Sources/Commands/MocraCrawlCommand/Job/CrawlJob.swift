@@ -10,6 +10,8 @@ struct CrawlJob: Equatable {
     var from: [String] = []
     /// The column of those lists that has the URLs.
     var urlColumn: String?
+    /// The character encoding of those lists.
+    var encoding: String?
     var maxTime: String?
     /// The upload with the state of a stopped crawl that the job continues.
     var movedCrawl: String?
@@ -58,6 +60,10 @@ extension CrawlPlan {
 
     /// Merges what is no single option's value. `own` is this plan before the options were merged.
     fileprivate mutating func takeRest(of earlier: CrawlPlan, resumedWith own: CrawlPlan) {
+        // A list that is given again has been read again.
+        if unreadableSeeds == nil, earlier.starts.first.map(starts.contains) != true {
+            unreadableSeeds = earlier.unreadableSeeds
+        }
         starts = earlier.starts.adding(starts)
         bareStarts.orEmpty = earlier.bareStarts.orEmpty.adding(bareStarts.orEmpty)
         namedStarts.orEmpty = Array(

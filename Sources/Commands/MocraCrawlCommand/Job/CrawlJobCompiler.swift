@@ -170,8 +170,8 @@ package struct CrawlJobCompiler: JobCompiler {
         var list = try StartList(
             seeds: try job.urls.map(Self.seed),
             from: try job.from.map { try sources.path($0, flag: "--from") }, column: job.urlColumn,
-            isList: job.plan.isList == true && job.movedCrawl == nil, isPersistent: true,
-            inMemoryCountMax: Self.storedSeedsMax)
+            encoding: job.encoding, isList: job.plan.isList == true && job.movedCrawl == nil,
+            isPersistent: true, inMemoryCountMax: Self.storedSeedsMax)
         job.plan.takeSeeds(of: list)
         guard !job.plan.starts.isEmpty else {
             throw JobRefusal("no URL to crawl: the job needs urls or from")
@@ -211,8 +211,8 @@ package struct CrawlJobCompiler: JobCompiler {
         var list = try StartList(
             seeds: try changes.urls.map(Self.seed),
             from: try changes.from.map { try sources.path($0, flag: "--from") }, column: changes.urlColumn,
-            isList: false,
-            isPersistent: true, inMemoryCountMax: Self.storedSeedsMax)
+            encoding: changes.encoding, isList: false, isPersistent: true,
+            inMemoryCountMax: Self.storedSeedsMax)
         changes.plan.takeSeeds(of: list)
         try changes.plan.checkResumingList(before.plan)
         try check(changes.merged(over: CrawlJob(plan: before.plan)), in: place)
@@ -221,6 +221,7 @@ package struct CrawlJobCompiler: JobCompiler {
         try Self.copyLists(of: &changes.plan, sources, suffix: "-\(UInt32.random(in: 0 ... .max))")
         let seedFiles = try JobSeedFiles(directory: place.lists)
             .adding(&list, of: &changes.plan, to: before.plan)
+        changes.plan.unreadableSeeds = list.unreadable
         if place.keepsPatterns, !changes.plan.exclude.words.isEmpty {
             // They may also have come from a `--set`, which the flag overrides.
             let all = Self.configuration(of: before.plan, in: place).frontier.exclude

@@ -139,6 +139,7 @@ extension CrawlCommand {
         command.urls = job.urls.adding(urls)
         command.seeds.from = job.from.adding(seeds.from)
         command.seeds.urlColumn = seeds.urlColumn ?? job.urlColumn
+        command.seeds.encoding = seeds.encoding ?? job.encoding
         command.seeds.list = seeds.list || job.plan.isList == true
         command.seeds.sitemap = seeds.sitemap || job.plan.sitemap
         command.scope.maxTime = scope.maxTime ?? job.maxTime

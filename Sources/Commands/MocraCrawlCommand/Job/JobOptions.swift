@@ -17,6 +17,7 @@ extension JobOption {
         JobOption(urlsName, .texts(\.urls), .adds, notWith: ["spider"]),
         JobOption("from", .texts(\.from), .adds, notWith: ["spider"]),
         JobOption("url-column", .text(\.urlColumn), .once, notWith: ["spider"]),
+        JobOption("encoding", .text(\.encoding), .once, notWith: ["spider"]),
         JobOption("list", .flag(\.plan.isList.isOn)),
         JobOption("sitemap", .flag(\.plan.sitemap), notWith: ["list", "spider"]),
         JobOption("follow-rel", .texts(\.plan.followRel.orEmpty), notWith: ["list", "module", "spider"]),

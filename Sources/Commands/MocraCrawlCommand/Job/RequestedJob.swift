@@ -42,7 +42,8 @@ extension CrawlCommand {
         if let filePlan { plan = plan.merged(over: filePlan) }
         spiderOptions.apply(to: &plan)
         return CrawlJob(
-            plan: plan, urls: urls, from: seeds.from, urlColumn: seeds.urlColumn, maxTime: scope.maxTime)
+            plan: plan, urls: urls, from: seeds.from, urlColumn: seeds.urlColumn, encoding: seeds.encoding,
+            maxTime: scope.maxTime)
     }
 
     /// The plan of that job on this machine, with the first seeds of its lists.

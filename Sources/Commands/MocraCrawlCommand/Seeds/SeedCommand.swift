@@ -25,6 +25,8 @@ package struct SeedCommand: AsyncParsableCommand {
     var from: [String] = []
     @Option(help: ArgumentHelp("The list's column with the URLs, as for mocra crawl.", valueName: "name"))
     var urlColumn: String?
+    @Option(help: ArgumentHelp("The list's character encoding, as for mocra crawl.", valueName: "name"))
+    var encoding: String?
     @Option(
         help: ArgumentHelp(
             "Crawl state directory (default: the only crawl in .mocra).", valueName: "directory"))
@@ -52,12 +54,16 @@ package struct SeedCommand: AsyncParsableCommand {
         if let runID {
             guard !urls.isEmpty || !from.isEmpty else { throw Self.noSeeds }
             return try await JobSubmission.add(
-                CrawlJob(urls: urls, from: from, urlColumn: urlColumn), to: runID, api: api, keyFile: keyFile)
+                CrawlJob(urls: urls, from: from, urlColumn: urlColumn, encoding: encoding), to: runID,
+                api: api, keyFile: keyFile)
         }
         let path = try StatePath.find(state)
         do {
             let plan = try Self.plan(in: path)
-            let (addition, count) = try store(in: path)
+            var list = try StartList(
+                urls: urls, from: from, column: urlColumn, encoding: encoding, isList: false,
+                isPersistent: true)
+            let (addition, count) = try store(&list, in: path)
             let seeds = HumanText.count(count, "seed")
             let deadline = ContinuousClock.now + Self.patience
             var isRunning = Self.isInUse(path)
@@ -65,16 +71,17 @@ package struct SeedCommand: AsyncParsableCommand {
                 try await Task.sleep(for: .milliseconds(50))
                 isRunning = Self.isInUse(path)
             }
-            guard addition.isWaiting else {
-                return Terminal.printError("mocra: the crawl has taken \(seeds)")
-            }
             let when =
                 !isRunning
                 ? "to crawl them, run"
                 : plan.takesSeedsWhileRunning
                     ? "the crawl has not queued them all yet, so if it ends first, run"
                     : "a crawl with --cookie takes them only at its start, so stop it and run"
-            Terminal.printError("mocra: stored \(seeds); \(when): mocra crawl --resume \(path)")
+            Terminal.printError(
+                addition.isWaiting
+                    ? "mocra: stored \(seeds); \(when): mocra crawl --resume \(path)"
+                    : "mocra: the crawl has taken \(seeds)")
+            if let lost = list.unreadable { throw ExitError(ExitError.deadLetters, "\(lost.warning)") }
         } catch let error as StoreError {
             throw ExitError(error.exitCode, error.description)
         }
@@ -108,8 +115,9 @@ package struct SeedCommand: AsyncParsableCommand {
         return plan
     }
 
-    private func store(in path: String) throws -> (addition: SeedInbox.Addition, count: Int) {
-        var list = try StartList(urls: urls, from: from, column: urlColumn, isList: false, isPersistent: true)
+    private func store(_ list: inout StartList, in path: String) throws
+        -> (addition: SeedInbox.Addition, count: Int)
+    {
         guard !list.seeds.isEmpty else { throw Self.noSeeds }
         let stored = try SeedInbox(state: path).add { writer in
             for seed in list.seeds { try writer.append(seed) }

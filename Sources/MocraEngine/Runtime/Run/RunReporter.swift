@@ -56,6 +56,8 @@ struct RunReporter: Sendable {
             progress.seedsUnread = await context.seeds.progress.unreadCount(
                 of: context.modules, durable: context.durable)
             if let warning = context.plan.filter.current?.warning { progress.counters.warnings.add(warning) }
+            progress.counters.warnings.add(
+                contentsOf: context.modules.compactMap(\.taskRules.unreadableSeeds?.warning))
         }
         progress.missingFields = context.telemetry.fieldWatch.report()
         progress.suspended = context.storage.suspensions.waiting

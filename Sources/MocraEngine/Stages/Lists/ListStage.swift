@@ -61,6 +61,8 @@ final class ListStage: Feature, GiveUpStage, VerdictStage {
 
 extension CrawlWarning {
     fileprivate static func invalidInput(_ input: ListInput) -> CrawlWarning {
-        CrawlWarning("invalid_inputs", example: "line \(input.line): \(input.problem)")
+        input.problem == SeedList.unreadableProblem
+            ? UnreadableSeeds(at: "line \(input.line)").warning
+            : CrawlWarning("invalid_inputs", example: "line \(input.line): \(input.problem)")
     }
 }

@@ -18,6 +18,8 @@ struct DelimitedRows: Sequence, IteratorProtocol {
         let urlColumn: Int
         /// Whether a space follows the delimiter in front of the URL.
         let isPadded: Bool
+        /// Whether the first column has numbers, apart from the rows that start with `#`.
+        let isNumbered: Bool
     }
 
     /// The unread part of a line.
@@ -76,7 +78,9 @@ struct DelimitedRows: Sequence, IteratorProtocol {
     mutating func popRow() -> Row? {
         endedInQuotes = false
         guard let line = lines.popFirst() else { return nil }
-        if !line.isBlankOrComment || isDataDespiteHash(line.text) { return row(from: line) }
+        guard line.isBlankOrComment else { return row(from: line) }
+        if isDisabled(line) { return nil }
+        if isDataDespiteHash(line.text) { return row(from: line) }
         guard let shape, line.number > shape.headerLine else { return nil }
         var trial = self
         guard let row = trial.row(from: line), isComplete(row, shape) else { return nil }
@@ -87,6 +91,18 @@ struct DelimitedRows: Sequence, IteratorProtocol {
     /// Whether the row has a space between a delimiter and this cell, as prose has after a comma.
     static func isPadded(_ cell: String, in row: Row, delimiter: UInt8) -> Bool {
         row.line.text.contains(String(Unicode.Scalar(delimiter)) + " " + cell)
+    }
+
+    /// Whether a cell is a number, or is empty.
+    static func mayBeNumber(_ cell: some Collection<UInt8>) -> Bool {
+        cell.allSatisfy { (0x30...0x39).contains($0) || " \".,-".utf8.contains($0) }
+    }
+
+    /// Whether a `#` stands in front of a numbered row. `#N/A` is a value of such a column.
+    private func isDisabled(_ line: TextFile.Line) -> Bool {
+        guard let shape, shape.isNumbered, line.number > shape.headerLine else { return false }
+        let rest = line.text[...].trimmed.utf8.drop { $0 == UInt8(ascii: "#") }
+        return rest.first == 0x20 || Self.mayBeNumber(rest.prefix { $0 != delimiter })
     }
 
     private mutating func row(from line: TextFile.Line) -> Row? {

@@ -23,9 +23,10 @@ struct JSONSeedParser: SeedRows {
     /// The rest of a list that an object contains.
     private var listed: ArraySlice<JSONNode> = []
     private var number: Int = 0
-    private var invalidRows: RowProblems = RowProblems()
+    private(set) var invalidRows: RowProblems = RowProblems()
     private var longMember: String?
     private var unreadList: String?
+    private var hasInvalidBytes: Bool = false
     private var ranks: RankReader = RankReader()
 
     /// - Parameter text: The start of the list, which decides its layout.
@@ -44,8 +45,6 @@ struct JSONSeedParser: SeedRows {
     var remainingCount: Int { entries.remainingCount + listed.count }
     var sampleHasURLs: Bool { layout.hasURLs }
     var endedInQuotes: Bool { false }
-    var problems: [String] { invalidRows.messages }
-    var problemCount: Int { invalidRows.count }
 
     var warnings: [String] {
         let long = longMember.map {
@@ -56,7 +55,9 @@ struct JSONSeedParser: SeedRows {
             "the entry has a URL of its own, so those in \(HumanText.printable(name)) are not read;"
                 + " to use them, make that array the whole file"
         }
-        let all: [String?] = [layout.warning, long, unread, ranks.warning]
+        let all: [String?] = [
+            layout.warning, long, unread, ranks.warning, hasInvalidBytes ? SeedList.encodingWarning : nil,
+        ]
         return all.compactMap(\.self)
     }
 
@@ -73,7 +74,7 @@ struct JSONSeedParser: SeedRows {
             }
             return seed
         } catch {
-            invalidRows.add("\(row.place): \(error.message)")
+            invalidRows.add(error, at: row.place)
             return nil
         }
     }
@@ -145,11 +146,12 @@ struct JSONSeedParser: SeedRows {
 
     private mutating func parse(_ entry: JSONEntries.Entry) throws(SeedList.InvalidURL) -> JSONNode {
         if let problem = entry.problem { throw SeedList.InvalidURL(message: problem) }
-        let text = entry.bytes.span
-        guard (try? UTF8Span(validating: text)) != nil else {
-            throw SeedList.InvalidURL(message: TextFile.encodingProblem)
+        var bytes: ArraySlice<UInt8> = entry.bytes
+        if (try? UTF8Span(validating: entry.bytes.span)) == nil {
+            hasInvalidBytes = true
+            bytes = ArraySlice(String(decoding: bytes, as: UTF8.self).utf8)
         }
-        guard let document = try? JSONDocument(text, faults: faults) else {
+        guard let document = try? JSONDocument(bytes.span, faults: faults) else {
             throw SeedList.InvalidURL(message: "the text is not valid JSON")
         }
         return document.root

@@ -1,11 +1,13 @@
 import Glibc
 import MocraFastPath
 
-/// Turns the chunks of a text file into whole lines. Converts UTF-16 to UTF-8 and leaves other bytes alone.
+/// Turns the chunks of a text file into whole lines. Converts a named encoding, or UTF-16 with a byte order
+/// mark, to UTF-8, and leaves other bytes alone.
 struct LineDecoder {
     private static let lineBytesMax = 16 << 20
 
     private let name: String
+    private let named: CharacterEncoding
     /// Nil until the first four bytes have arrived.
     private var encoding: CharacterEncoding?
     /// Input that ends in the middle of a character.
@@ -16,15 +18,18 @@ struct LineDecoder {
     /// The first bytes of a list, which tell whether it is JSON or XML. Nil for other files.
     private var head: [UInt8]?
 
-    /// - Parameter mayBeJSON: Whether the long lines of a JSON or XML file are returned in parts.
-    init(name: String, mayBeJSON: Bool = false) {
+    /// - Parameters:
+    ///   - encoding: That of a file without a byte order mark.
+    ///   - mayBeJSON: Whether the long lines of a JSON or XML file are returned in parts.
+    init(name: String, encoding: CharacterEncoding = .utf8, mayBeJSON: Bool = false) {
         self.name = name
+        named = encoding
         head = mayBeJSON ? [] : nil
     }
 
     /// The lines that `chunk` completes, with their line endings.
     mutating func decode(_ chunk: [UInt8], isLast: Bool) throws(TextFileError) -> [UInt8] {
-        let decoded = transcode(chunk, isLast: isLast)
+        let decoded = try transcode(chunk, isLast: isLast)
         guard !Self.has(0, in: decoded) else {
             let other = head == nil ? "" : ", or export a spreadsheet as CSV"
             throw TextFileError(
@@ -63,29 +68,35 @@ struct LineDecoder {
         unsafe memchr(bytes, byte, bytes.count) != nil
     }
 
-    private mutating func transcode(_ chunk: [UInt8], isLast: Bool) -> [UInt8] {
+    private mutating func transcode(_ chunk: [UInt8], isLast: Bool) throws(TextFileError) -> [UInt8] {
         var bytes = undecoded.isEmpty ? chunk : undecoded + chunk
         undecoded = []
-        guard let encoding = encoding ?? (bytes.count >= 4 || isLast ? Self.detect(bytes) : nil) else {
+        var mark: [UInt8] = []
+        if encoding == nil, bytes.count >= 4 || isLast {
+            let marked: CharacterEncoding? = Self.markedEncoding(of: bytes)
+            encoding = marked ?? named
+            // The mark overrides an XML declaration, which describes the bytes before their conversion.
+            if marked == nil, named != .utf8 { mark = Array("\u{FEFF}".utf8) }
+        }
+        guard let encoding else {
             undecoded = bytes
             return []
         }
-        self.encoding = encoding
         guard encoding != .utf8 else { return bytes }
         if !isLast {
-            var end = bytes.count & ~1
-            let highByte = encoding == .utf16LittleEndian ? end - 1 : end - 2
-            // A high surrogate waits for its low one.
-            if end > 0, bytes[highByte] & 0xFC == 0xD8 { end -= 2 }
-            undecoded = Array(bytes[end...])
+            undecoded = Array(bytes[encoding.decodableCount(of: bytes)...])
             bytes.removeLast(undecoded.count)
         }
-        return TextDecoder.decode(bytes.span, from: encoding)
+        guard let text = encoding.decode(bytes.span) else {
+            throw TextFileError(
+                path: name, reason: "this system's iconv lacks its encoding; save the file as UTF-8")
+        }
+        return mark + text
     }
 
-    private static func detect(_ bytes: [UInt8]) -> CharacterEncoding {
+    private static func markedEncoding(of bytes: [UInt8]) -> CharacterEncoding? {
         // UTF-32 stays undecoded, and is refused for its NULs.
         if bytes.starts(with: [0xFF, 0xFE, 0, 0]) { return .utf8 }
-        return CharacterEncoding.byteOrderMark(of: bytes.span)?.encoding ?? .utf8
+        return CharacterEncoding.byteOrderMark(of: bytes.span)?.encoding
     }
 }

@@ -97,7 +97,7 @@ struct SeedLayout {
         rankColumn = header.firstIndex(where: RankReader.isRankName)
         // Published rankings have no header: 1,example.org
         if header.isEmpty, column == 1, data.allSatisfy({ $0.cells.count == 2 }),
-            RankReader.isRanking(data.map { $0.cells[0] })
+            RankReader.isRanking(data.map { String($0.cells[0].drop { $0 == "#" }) })
         {
             rankColumn = 0
         }
@@ -185,9 +185,12 @@ struct SeedLayout {
 
     var shape: DelimitedRows.Shape? {
         guard let delimiter, let row = data.first(where: { column < $0.cells.count }) else { return nil }
+        let keys: [String] = data.filter { !$0.line.isBlankOrComment && !$0.cells[0].isEmpty }
+            .map { $0.cells[0] }
         return DelimitedRows.Shape(
             headerLine: headerLine, width: width, urlColumn: column,
-            isPadded: DelimitedRows.isPadded(row.cells[column], in: row, delimiter: delimiter))
+            isPadded: DelimitedRows.isPadded(row.cells[column], in: row, delimiter: delimiter),
+            isNumbered: column > 0 && !keys.isEmpty && keys.allSatisfy { DelimitedRows.mayBeNumber($0.utf8) })
     }
 
     private var width: Int { header.isEmpty ? data.map(\.cells.count).max() ?? 0 : header.count }

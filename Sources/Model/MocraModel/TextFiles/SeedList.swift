@@ -9,6 +9,14 @@ package struct SeedList: Sendable {
         package let message: String
     }
 
+    /// What is wrong with a row that was used although it has invalid bytes.
+    static let encodingWarning: String =
+        "the text is not UTF-8, so other cells than the URL have lost characters; " + encodingRemedy
+    /// Why a URL with invalid bytes is not fetched. Stored inputs are recognized by this text.
+    package static let unreadableProblem: String = "the URL is in another encoding; " + encodingRemedy
+    private static let encodingRemedy: String =
+        "name the list's with --encoding, such as windows-1252, or save the file as UTF-8"
+
     package static let bytesMax = 1 << 30
     /// Endings that mark a file name, which would otherwise pass for a domain.
     private static let fileExtensions: Set<String> = [
@@ -49,10 +57,13 @@ package struct SeedList: Sendable {
 
     /// Parses a cell of a list, which may lack its scheme.
     static func url(inCell cell: String) throws(InvalidURL) -> WebURL {
-        let hasSpaces = !cell.utf8.span.isWithin(0x21...0xFF)
-        guard !hasSpaces || !["\n", "\t", " http://", " https://"].contains(where: { cell.contains($0) })
-        else {
-            throw InvalidURL(message: "expected a single URL; put each on its own row")
+        if !cell.utf8.span.isWithin(0x21...0x7F) {
+            if cell.unicodeScalars.contains("\u{FFFD}"), looksLikeURL(cell) || cell.contains("://") {
+                throw InvalidURL(message: unreadableProblem)
+            }
+            if ["\n", "\t", " http://", " https://"].contains(where: { cell.contains($0) }) {
+                throw InvalidURL(message: "expected a single URL; put each on its own row")
+            }
         }
         return try url(addingScheme(to: cell) ?? cell)
     }
@@ -83,9 +94,11 @@ package struct SeedList: Sendable {
             || labels.count == 4 && labels.allSatisfy { UInt8($0) != nil }
         let isLocal = isAddress || labels.last == "localhost"
         if !isLocal {
+            // An invalid byte was most likely a letter, and its row must not pass for a header.
+            let isLetter = { (character: Character) in character.isLetter || character == "\u{FFFD}" }
             guard labels.count > 1, let last = labels.last?.lowercased(), last.utf8.count > 1,
-                last.allSatisfy(\.isLetter) || last.hasPrefix("xn--"), !fileExtensions.contains(last),
-                host.allSatisfy({ $0.isLetter || $0.isNumber || "-._".contains($0) })
+                last.allSatisfy(isLetter) || last.hasPrefix("xn--"), !fileExtensions.contains(last),
+                host.allSatisfy({ isLetter($0) || $0.isNumber || "-._".contains($0) })
             else { return nil }
         }
         let isSecure = port.map { $0 == 443 || $0 == 8_443 } ?? !isLocal

@@ -6,7 +6,7 @@ struct SeedParser: SeedRows {
     private let layout: SeedLayout
     private var rows: DelimitedRows
     private var hasURLs = false
-    private var invalidRows = RowProblems()
+    private(set) var invalidRows = RowProblems()
     private var firstWarnings: [String]
     /// The first line with invalid bytes that was of use all the same.
     private var inexactLine: Int?
@@ -28,15 +28,13 @@ struct SeedParser: SeedRows {
     var remainingCount: Int { rows.lines.remainingCount }
     var sampleHasURLs: Bool { layout.hasURLs }
     var endedInQuotes: Bool { rows.endedInQuotes }
-    var problems: [String] { invalidRows.messages }
-    var problemCount: Int { invalidRows.count }
 
     var warnings: [String] {
         var warnings = firstWarnings
         if let wideLine {
             warnings.append("line \(wideLine) has more cells than the header; quote URLs that need it")
         }
-        if let inexactLine { warnings.append("line \(inexactLine): \(TextFile.encodingProblem)") }
+        if let inexactLine { warnings.append("line \(inexactLine): \(SeedList.encodingWarning)") }
         if let warning = ranks.warning { warnings.append(warning) }
         return warnings
     }
@@ -63,10 +61,13 @@ struct SeedParser: SeedRows {
             return nil
         }
         let isTable = max(row.cells.count, layout.header.count) > 1
-        return ListInput(
+        let input = ListInput(
             column < row.cells.count ? layout.url(in: row.cells[column]) : "", line: row.line.number,
-            columns: isTable ? otherCells(of: row, except: column) : nil,
-            problem: row.isUnicode ? nil : TextFile.encodingProblem)
+            columns: isTable ? otherCells(of: row, except: column) : nil)
+        if !row.isUnicode, input.problem != SeedList.unreadableProblem {
+            inexactLine = inexactLine ?? row.line.number
+        }
+        return input
     }
 
     /// The row's cells other than the URL, with their column names.
@@ -165,11 +166,6 @@ struct SeedParser: SeedRows {
             column < row.cells.count ? layout.url(in: row.cells[column]) : "", row.line.number
         )
         do throws(SeedList.InvalidURL) {
-            // A seed needs no other cell, and ASCII means the same in the encodings of spreadsheets.
-            guard row.isUnicode || cell.allSatisfy(\.isASCII) else {
-                invalidRows.add("line \(number): \(TextFile.encodingProblem)")
-                return nil
-            }
             let url = try SeedList.url(inCell: cell)
             if !row.isUnicode { inexactLine = inexactLine ?? number }
             var seed = Seed(url, writtenAs: cell)
@@ -178,14 +174,15 @@ struct SeedParser: SeedRows {
             }
             return seed
         } catch {
-            let isPreamble = !hasURLs && !row.line.text.contains("/")
+            let isPreamble =
+                !hasURLs && !row.line.text.contains("/") && error.message != SeedList.unreadableProblem
             if isPreamble, layout.headerLine == 0, layout.hasURLs,
                 firstWarnings.count < RowProblems.messagesMax
             {
                 firstWarnings.append("line \(number) has no URL and was skipped as a title")
                 return nil
             }
-            invalidRows.add("line \(number): \(error.message)")
+            invalidRows.add(error, at: "line \(number)")
             return nil
         }
     }

@@ -25,7 +25,9 @@ package struct SeedReader {
     }
 
     /// The invalid rows so far, as `line 3: …`.
-    package var problems: [String] { parser.problems }
+    package var problems: [String] { parser.invalidRows.messages }
+    /// Those of them whose URL is in another encoding.
+    package var unreadable: UnreadableSeeds? { parser.invalidRows.unreadable }
     /// The guesses about the layout so far, and the like.
     package var warnings: [String] { parser.warnings }
 
@@ -50,11 +52,11 @@ package struct SeedReader {
                 hasRows = true
                 return row
             }
-            guard hasRows || parser.problemCount < Self.firstProblemsMax else {
+            guard hasRows || parser.invalidRows.count < Self.firstProblemsMax else {
                 throw TextFileError(
                     path: text.path,
                     reason: "its first \(HumanText.count(Self.firstProblemsMax, "row")) have no valid URL;"
-                        + " \(parser.problems[0])")
+                        + " \(problems[0])")
             }
         }
     }

@@ -8,9 +8,7 @@ protocol SeedRows {
     var endedInQuotes: Bool { get }
     /// Why the column that the user has chosen cannot be used.
     var columnProblem: String? { get }
-    /// Invalid rows, as `line 3: …`.
-    var problems: [String] { get }
-    var problemCount: Int { get }
+    var invalidRows: RowProblems { get }
     /// Guesses about the layout, and the like.
     var warnings: [String] { get }
 
@@ -36,12 +34,12 @@ enum SeedFormat {
 
     /// Refuses markup that is no list of URLs, whose namespaces and attributes would pass for some.
     static func check(_ text: [UInt8], path: String) throws(TextFileError) {
-        guard let root = XMLList.root(of: text), root.format == .unknown else { return }
+        guard let root = XMLList.root(of: text), !root.isList else { return }
         throw TextFileError(
             path: path,
             reason:
-                "its root element is <\(HumanText.printable(root.name))>; of XML, only a sitemap, an RSS or"
-                + " Atom feed and OPML are lists")
+                "its root element is <\(HumanText.printable(root.name))>; of XML and HTML, only a sitemap, an"
+                + " RSS or Atom feed, OPML and a browser's bookmarks are lists")
     }
 }
 
@@ -51,14 +49,19 @@ struct RowProblems {
 
     private var first: [String] = []
     private(set) var count: Int = 0
+    private(set) var unreadable: UnreadableSeeds?
 
+    /// As `line 3: …`.
     var messages: [String] {
         let more = count - Self.messagesMax
         return first + (more > 0 ? [HumanText.count(more, "more invalid row")] : [])
     }
 
-    mutating func add(_ message: @autoclosure () -> String) {
+    mutating func add(_ error: SeedList.InvalidURL, at place: @autoclosure () -> String) {
         count += 1
-        if count <= Self.messagesMax { first.append(message()) }
+        if count <= Self.messagesMax { first.append("\(place()): \(error.message)") }
+        if error.message == SeedList.unreadableProblem {
+            UnreadableSeeds.add(UnreadableSeeds(at: place()), to: &unreadable)
+        }
     }
 }

@@ -1,3 +1,5 @@
+import MocraFastPath
+
 /// Reads a text file or pipe in blocks of whole lines.
 package final class TextReader {
     /// The maximum decompression ratio, which applies after the first `freeBytes`. No real list exceeds it,
@@ -22,12 +24,20 @@ package final class TextReader {
 
     /// Opens a list, which may be compressed, or JSON with lines of any length. Waits for its first bytes.
     ///
-    /// - Parameter bytesMax: Applies after decompression.
-    package init(list file: FileBytes, bytesMax: Int) throws(TextFileError) {
+    /// - Parameters:
+    ///   - bytesMax: Applies after decompression.
+    ///   - label: A label of the Encoding Standard. Nil for UTF-8.
+    package init(list file: FileBytes, bytesMax: Int, encoding label: String? = nil) throws(TextFileError) {
+        guard let encoding = CharacterEncoding(label: label ?? "utf-8") else {
+            throw TextFileError(
+                path: file.name,
+                reason: "unknown encoding \(HumanText.printable(label ?? "", charactersMax: 40)); use a name"
+                    + " such as windows-1252, shift_jis, gbk or utf-16le")
+        }
         self.file = file
         decompressor = try ListCompression(head: Array(file.peek(4)))?.open(file, bytesMax: bytesMax)
         self.bytesMax = bytesMax
-        decoder = LineDecoder(name: file.name, mayBeJSON: true)
+        decoder = LineDecoder(name: file.name, encoding: encoding, mayBeJSON: true)
     }
 
     var path: String { file.name }

@@ -1,11 +1,11 @@
 import MocraFastPath
 
-/// Reads a seed list that is a sitemap, a feed or OPML.
+/// Reads a seed list that is a sitemap, a feed, OPML or a browser's bookmarks.
 struct XMLSeedParser: SeedRows {
-    private var list: XMLList = XMLList()
+    private var list: XMLList
     private var locations: ArraySlice<String> = []
     private var number: Int = 0
-    private var invalidRows: RowProblems = RowProblems()
+    private(set) var invalidRows: RowProblems = RowProblems()
     private var isCut: Bool = false
     private var hasSitemaps: Bool = false
     private var hasOtherFiles: Bool = false
@@ -15,6 +15,7 @@ struct XMLSeedParser: SeedRows {
     let columnProblem: String?
 
     init(_ text: [UInt8], isLast: Bool, column: String?) {
+        list = XMLList(head: text)
         columnProblem = column.map { SeedLayout.problem(choosing: $0, among: []) }
         append(text, isLast: isLast)
     }
@@ -23,8 +24,6 @@ struct XMLSeedParser: SeedRows {
     var remainingCount: Int { locations.count * 128 }
     var sampleHasURLs: Bool { !locations.isEmpty }
     var endedInQuotes: Bool { false }
-    var problems: [String] { invalidRows.messages }
-    var problemCount: Int { invalidRows.count }
 
     var warnings: [String] {
         let all: [String?] = [
@@ -51,7 +50,7 @@ struct XMLSeedParser: SeedRows {
         do throws(SeedList.InvalidURL) {
             return Seed(try SeedList.url(inCell: text), writtenAs: text)
         } catch {
-            invalidRows.add("entry \(number): \(error.message)")
+            invalidRows.add(error, at: "entry \(number)")
             return nil
         }
     }

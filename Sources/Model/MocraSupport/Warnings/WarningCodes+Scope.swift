@@ -67,6 +67,11 @@ extension WarningCode {
             remedy: "see the rows whose error is invalid_url",
             see: "guides/url-lists.md#checking-links"),
         WarningCode(
+            "urls_unreadable", .certainLoss, hidesPages: true,
+            cause: "URLs of a list are in another encoding, and were not fetched",
+            remedy: "name the list's with --encoding, such as windows-1252, or with a module's encoding",
+            see: "guides/input-files.md#encodings-and-comments"),
+        WarningCode(
             "link_limit", .possibleLoss, severity: .limit,
             cause: "pages have more links than are extracted from one page",
             remedy: "use --sitemap, or list the remaining URLs in --from FILE",

@@ -7,9 +7,6 @@ import MocraFastPath
 struct SitemapDecoder: Sendable {
     /// The bytes to buffer before detecting the encoding. An XML declaration must come first in the file.
     private static let headBytesMax = 256
-    /// Input without a line feed or `>` is decoded once it exceeds this size, even if that splits a
-    /// character.
-    private static let heldBytesMax = 1 << 20
 
     /// Nil until `headBytesMax` bytes have arrived or the input ends.
     private var encoding: CharacterEncoding?
@@ -48,28 +45,9 @@ struct SitemapDecoder: Sendable {
             text += held
             return held.removeAll(keepingCapacity: true)
         }
-        let length = isEnd ? held.count : safeLength(encoding)
+        let length = isEnd ? held.count : encoding.decodableCount(of: held)
         guard length > 0 else { return }
         text += TextDecoder.decode(held.span.extracting(0..<length), from: encoding)
         held.removeFirst(length)
-    }
-
-    /// The number of buffered bytes that can be decoded without more input.
-    ///
-    /// In the legacy multibyte encodings, a line feed is never part of another character, and ISO-2022-JP is
-    /// back in its initial state there. A `>` is also a safe boundary, except in ISO-2022-JP.
-    private func safeLength(_ encoding: CharacterEncoding) -> Int {
-        switch encoding {
-        case .utf8, .windows1252: return held.count
-        case .utf16LittleEndian, .utf16BigEndian:
-            var length = held.count & ~1
-            let high = encoding == .utf16LittleEndian ? length - 1 : length - 2
-            if length >= 2, (0xD8..<0xDC).contains(held[high]) { length -= 2 }
-            return length
-        case .legacy(let legacy):
-            let splitsAtTags = legacy.name != "ISO-2022-JP"
-            let last = held.lastIndex { $0 == 0x0A || (splitsAtTags && $0 == UInt8(ascii: ">")) }
-            return last.map { $0 + 1 } ?? (held.count > Self.heldBytesMax ? held.count : 0)
-        }
     }
 }
