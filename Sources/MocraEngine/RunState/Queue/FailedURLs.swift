@@ -49,8 +49,8 @@ package struct FailedURLs {
         for key in keys {
             guard case (var row, let isFiltered)? = try read(key), isWanted(row.node) else { continue }
             batch.delete(.meta, Self.name(key))
-            if row.request.has(.listInput) {
-                // The input starts again from its own URL, which may belong to another partition or shard.
+            if row.request.has(.listInput) || row.request.has(.afterRefusal) && row.redirectChain.isEmpty {
+                // It starts again from its own URL, which may belong to another partition or shard.
                 row.request.work?.traits.insert(.unfetched)
                 (row.identity, row.request.dontFilter) = (nil, true)
             } else if let identity = row.identity, let seen = try frontier.seenRow(identity, of: row.request)
