@@ -143,16 +143,18 @@ package struct RunVerdict {
             example: unread.matched > 0 ? unread.example : skipped.example)
     }
 
+    /// Logouts and links with a verb are no loss, however many there are. A token may also guard a page.
     private var actionLinks: CrawlWarning? {
-        let actions: RuleCount = rules[.actionLinks]
-        // The ledger counts URLs, and the rules count links, so this is a lower bound.
-        let byPatterns: Int = (rules.all(.exclude) + [rules[.include, ""]]).reduce(0) { $0 + $1.refused }
-        let leftOut: Int = summary.warnings.reduce(0) {
-            $0 + ($1.code == CrawlWarning.leftOutCode ? $1.count : 0)
+        let notes: [CrawlWarning] = summary.warnings.filter {
+            $0.code == "action_links" || $0.code == CrawlWarning.leftOutCode
         }
-        let count: Int = min(actions.refused, (summary.skips[.filter] ?? 0) - byPatterns - leftOut)
+        guard let tokens = notes.first(where: { $0.subject == "has a one-time token" }) else { return nil }
+        // The ledger counts URLs, and the rules and notes count links, so this is a lower bound.
+        let byPatterns: Int = (rules.all(.exclude) + [rules[.include, ""]]).reduce(0) { $0 + $1.refused }
+        let others: Int = notes.reduce(byPatterns - tokens.count) { $0 + $1.count }
+        let count: Int = min(tokens.count, (summary.skips[.filter] ?? 0) - others)
         guard count >= 3, count > summary.ledger.done else { return nil }
-        return CrawlWarning("mostly_action_links", count: count, example: actions.example)
+        return CrawlWarning("mostly_action_links", count: count, example: tokens.example)
     }
 
     private var mergedLinks: CrawlWarning? {

@@ -56,6 +56,10 @@ MOCRA_VECTOR static inline block both(block one, block other) {
     return (block){_mm256_and_si256(one.low, other.low), _mm256_and_si256(one.high, other.high)};
 }
 
+MOCRA_VECTOR static inline block either(block one, block other) {
+    return (block){_mm256_or_si256(one.low, other.low), _mm256_or_si256(one.high, other.high)};
+}
+
 // All bits for the bytes that equal `wanted`, and none for the others.
 MOCRA_VECTOR static inline block matches(block bytes, char wanted) {
     __m256i all = _mm256_set1_epi8(wanted);
@@ -121,6 +125,11 @@ static inline bool is_plain_ascii(block bytes) {
 
 static inline block both(block one, block other) {
     for (int i = 0; i < 4; i++) one.val[i] &= other.val[i];
+    return one;
+}
+
+static inline block either(block one, block other) {
+    for (int i = 0; i < 4; i++) one.val[i] |= other.val[i];
     return one;
 }
 

@@ -26,6 +26,7 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
     package private(set) var resolved: [WebURL] = []
     /// If true, a link leads to another path on the host of `base`.
     package private(set) var leavesBase: Bool = false
+    package private(set) var hasNofollow: Bool = false
     private var linksToBase: Bool = false
     private let plainBase: PlainReference.Base
     private let queryEncoding: URLQueryEncoding
@@ -49,6 +50,7 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
     /// nothing, if it is no http or https URL.
     @inline(__always)
     func append(_ range: Range<Int>, kind: PageLink.Kind, nofollow: Bool) -> Int? {
+        if nofollow { hasNofollow = true }
         let arena = arena
         let plain = PlainReference(range, in: arena.span, base: plainBase)
         if let plain, range.upperBound <= UInt32.max {
@@ -71,6 +73,7 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
     }
 
     private func append(_ url: WebURL, kind: PageLink.Kind, nofollow: Bool) {
+        if nofollow { hasNofollow = true }
         entries.append(Entry(target: .resolved(UInt32(resolved.count)), kind: kind, nofollow: nofollow))
         resolved.append(url)
     }
@@ -110,6 +113,23 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
             }
         }
         return kept
+    }
+
+    /// The `nofollow` links to the host of `base` whose text passes the test. Only those are parsed.
+    package func nofollowLinks(onOwnHostWhere isWanted: (Span<UInt8>) -> Bool) -> [WebURL] {
+        let arena = arena
+        var found: [WebURL] = []
+        for entry in entries where entry.nofollow {
+            switch entry.target {
+            case .plain(_, let start, let end):
+                guard isWanted(arena.span.extracting(Int(start)..<Int(end))) else { continue }
+            case .resolved(let index):
+                let href: String = resolved[Int(index)].href
+                guard resolved[Int(index)].hasHost(of: base), isWanted(href.utf8.span) else { continue }
+            }
+            found.append(url(entry.target, withFragment: false))
+        }
+        return found
     }
 
     /// The URL of a link. That of a plain reference comes without its fragment.

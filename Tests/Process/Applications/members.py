@@ -10,13 +10,13 @@ TITLES = [f"Note {letter}" for letter in "ABCDEFGHIJKL"]
 @pytest.mark.slow
 @pytest.mark.applications
 @pytest.mark.unshare("--net")
-@pytest.mark.parametrize(("kind", "code"), [(WordPress, 4), (MediaWiki, 0)])
-def test_a_member_reads_all_and_changes_nothing(lab, kind, code):
+@pytest.mark.parametrize("kind", [WordPress, MediaWiki])
+def test_a_member_reads_all_and_changes_nothing(lab, kind):
     site = kind(lab, TITLES)
     session = site.session()
     before = site.state()
     flags = ("--max-pages", "250", "--content", "text", "--keep-noindex", "-o", "pages.jsonl")
-    done = run(lab, "crawl", site.url, *session, *FAST, *flags, code=code)
+    done = run(lab, "crawl", site.url, *session, *FAST, *flags)
     assert site.state() == before
     assert "action_links" in done.stderr and "logout" not in site.log.read_text().lower()
     text = str(read_items(lab.directory / "pages.jsonl"))

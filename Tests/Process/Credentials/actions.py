@@ -49,6 +49,26 @@ ACTING = {
     "/drafts/8": ("Bin", 'data-method="delete"'),
     "/x?n=1": ("", 'data-confirm="Sure?"'),
     "/x?n=2": ("", "onclick=\"return confirm('Sure?')\""),
+    "/x?n=3": ("", 'onclick="return confirmRemoval(3)"'),
+    "/s.php?do=addsubscription&t=2212958": ("Subscribe", 'rel="nofollow"'),
+    "/fim": ("Sair", ""),
+    "/posts/my-first-post/delete": ("Delete", ""),
+    "/blog/my-first-post/delete": ("Delete this post", ""),
+    "/albums/summer/destroy": ("<i></i>", ""),
+    "/delete.php?file=report.txt": ("Delete", ""),
+    "/index.php?page=delete_user&id=3": ("Delete", ""),
+    "/notes/delete/shopping": ("Löschen", ""),
+    "/set-language/fr": ("Français", ""),
+    "/?style=split": ("Split", 'class="button"'),
+    "/user/settings": ("Settings", ""),
+    "/de/settings/keys": ("Keys", ""),
+    "/users/ann/preferences": ("Ann", ""),
+    "/admin/": ("Site", ""),
+    "/blog/wp-admin/index.php": ("Blog", ""),
+    "/dashboard/orders/": ("Orders", ""),
+    "/staff/": ("Staff dashboard", ""),
+    "/topic/moderate/global-pin/9/": ("Pin for all", ""),
+    "/doku.php?do=admin": ("Site", ""),
 }
 READING = {
     "/sql/delete": ("DELETE", ""),
@@ -80,6 +100,23 @@ READING = {
     "/icons/logout.svg": ("", ""),
     "/posts/12": ("A post", ""),
     "/posts/12/edit": ("Edit", ""),
+    "/viewtopic.php?t=120000": ("Clear coat peeling", ""),
+    "/viewtopic.php?t=120001": ("Remove", ""),
+    "/view?token=120002": ("A coin", ""),
+    "/users/4711/mark": ("Mark", ""),
+    **{f"/parts/{n}/{name.lower()}": (name, "") for n, name in enumerate(("Hinge", "Lock", "Key"))},
+    "/api/auth/logout": ("logout()", ""),
+    "/order?n=1": ("Order", "onclick=\"track('confirmed')\""),
+    "/statements/delete": ("DELETE", ""),
+    "/search?q=delete&in=titles": ("Delete", ""),
+    "/docs/user/settings": ("Settings", ""),
+    "/advanced/settings/": ("Settings", ""),
+    "/users/admin": ("admin", ""),
+    "/account/dashboard": ("Dashboard", ""),
+    "/admin/logo.png": ("", ""),
+    "/join?from=https%3A%2F%2Fshop.example%2Flisting%2F615442107": ("Register", ""),
+    "/about/staff/": ("Staff", ""),
+    "/shoes?style=modern": ("Modern", 'class="button"'),
 }
 
 
@@ -221,3 +258,142 @@ def test_shards_follow_no_link_that_acts(lab):
     done = Fleet(lab, size=1, shards=4).submit(site.url, *MEMBER, "--allow-host", "127.0.9.2", "--delay", "0")
     assert done.returncode == 0, done.stderr
     assert (fetched(site), fetched(other)) == (set(READING), {"/note"})
+
+
+def redirect(target):
+    return Reply(status=302, headers={"Location": target})
+
+
+def test_logouts_and_verbs_are_no_loss(lab):
+    topics = {f"/topic/{n}": ("Topic", "") for n in range(4)}
+    site = site_of(lab, topics)
+    for path in topics:
+        site.pages[path] = page(
+            dict.fromkeys((f"/logout?next={path}", f"{path}/delete", f"{path}/lock"), ("", ""))
+        )
+    sites.crawl(lab, site, *MEMBER, "--strict")
+    assert fetched(site) == set(topics)
+
+
+API = {
+    f"/api/{thing}s/{verb}": f"{verb.title()} {thing}"
+    for thing in ("user", "payout", "webhook")
+    for verb in ("create", "cancel")
+}
+
+
+@pytest.mark.parametrize("element", ["nav", "div"])
+def test_the_entries_of_a_menu_are_read_also_after_a_resume(lab, element):
+    entries = "".join(f'<li><a href="{path}">{title}</a></li>' for path, title in API.items())
+    menu = Reply(f"<title>API</title><{element}><ul>{entries}</ul></{element}>")
+    site = Site(lab, dict.fromkeys(("/", *API), menu))
+    run(lab, "crawl", site.url, *MEMBER, *FAST, "--state", "state", "--max-pages", "1", code=4)
+    run(lab, "crawl", "--resume", "state", "--max-pages", "-")
+    assert fetched(site) == set(API)
+
+
+@pytest.mark.parametrize(
+    "row", ['<li>{0} <a href="/users/{0}/ban">Ban {0}</a>', '<li><a href="/users/{0}/block">Block</a>']
+)
+def test_the_rows_of_a_table_are_no_menu_although_every_page_has_them(lab, row):
+    rows = "".join(row.format(name) for name in ("ann", "bob", "cy"))
+    body = Reply(f'<a href="/users/ann/posts">Ann</a><nav><ul>{rows}</ul></nav>')
+    site = Site(lab, {"/": body, "/users/ann/posts": body})
+    run(lab, "crawl", site.url, *MEMBER, *FAST)
+    assert fetched(site) == {"/users/ann/posts"}
+
+
+def test_the_redirects_of_links_are_judged_and_those_of_seeds_are_not(lab):
+    refused = {"/a": "/logout", "/b": "/posts/3/delete", "/c": "/posts/hello/delete", "/d": "/user/settings"}
+    followed = {"/e": "/hop", "/f": "/note", "/api/auth/logout": "/api/auth/logout/"}
+    site = site_of(lab, dict.fromkeys(refused | followed, ("read()", "")))
+    others = {"/hop": "/account/signout", "/seed": "/posts/4/delete"}
+    site.pages |= {path: redirect(target) for path, target in (refused | followed | others).items()}
+    site.pages |= dict.fromkeys(("/note", "/api/auth/logout/", "/posts/4/delete"), page({}))
+    _, summary = sites.crawl(lab, site, site.url + "/seed", *MEMBER, "--strict")
+    assert fetched(site) == {*refused, *followed, *followed.values(), "/seed", "/posts/4/delete"}
+    assert summary["ledger"]["filtered"] == 5
+
+
+def test_many_pages_that_redirect_to_a_logout_are_lost(lab):
+    topics = {f"/topic/{n}": ("Topic", "") for n in range(8)}
+    site = site_of(lab, topics)
+    site.pages |= dict.fromkeys(topics, redirect("/logout"))
+    _, summary = sites.crawl(lab, site, *MEMBER, code=3)
+    assert "pages_lost" in sites.warnings(summary) and "/logout" not in site.paths
+
+
+@pytest.mark.parametrize("way", ["seed", "redirect", "pattern"])
+def test_an_area_is_open_to_a_seed_inside_it_and_to_a_pattern(lab, way):
+    site = site_of(lab, dict.fromkeys(("/admin/", "/admin/users", "/user/settings"), ("Page", "")))
+    site.pages |= {"/go": redirect("/admin/"), "/admin/": page({"/": ("Home", "")})}
+    start = {
+        "seed": (site.url + "/admin/",),
+        "redirect": (site.url + "/go",),
+        "pattern": (site.url, "--follow-actions", "/admin/"),
+    }[way]
+    done = run(lab, "crawl", *start, *MEMBER, *FAST)
+    assert fetched(site) - {"/go"} == {"/admin/", "/admin/users"}
+    assert "settings or administration" in done.stderr
+
+
+def test_settings_deep_in_a_site_are_told_from_a_chapter_by_their_form(lab):
+    site = site_of(lab, dict.fromkeys(("/ann/repo/settings", "/advanced/settings"), ("Settings", "")))
+    form = '<form method="post"><input name="mail"></form>'
+    site.pages["/ann/repo/settings"] = Reply(form + '<a href="/ann/repo/settings/agents">Agents</a>')
+    site.pages["/advanced/settings"] = Reply(f"<title>Chapter</title><footer>{form}</footer>")
+    items, _ = sites.crawl(lab, site, *MEMBER)
+    assert fetched(site) == {"/ann/repo/settings", "/advanced/settings"}
+    assert len(items) == 2
+
+
+def test_a_manual_with_a_host_of_its_own_keeps_its_chapter_on_settings(lab):
+    site = site_of(lab, {"/settings/": ("Settings", "")}, '<meta name="generator" content="Manuals 1">')
+    run(lab, "crawl", site.url, *MEMBER, *FAST)
+    assert fetched(site) == {"/settings/"}
+
+
+NOFOLLOW = 'rel="nofollow"'
+CARTS = dict.fromkeys(("/?add-to-cart=12", "/cart/add/12", "/posts/3/upvote"), ("Add", NOFOLLOW))
+VIEWS = dict.fromkeys(("/cart", "/?action=edit", "/?sort=price", "/sql/delete"), ("View", NOFOLLOW))
+
+
+def test_a_guest_skips_only_certain_actions(lab):
+    site = site_of(lab, CARTS | VIEWS)
+    _, summary = sites.crawl(lab, site, "--strict", "--follow-actions", "upvote")
+    assert fetched(site) == {*VIEWS, "/posts/3/upvote"}
+    assert sites.warnings(summary)["action_links"] == 2
+
+
+def test_a_link_check_reports_actions_as_unverified(lab):
+    site = site_of(lab, CARTS | VIEWS)
+    done = run(lab, "crawl", site.url, "--check-links", "--state", "state", "--exclude", "sort", *FAST)
+    assert "0 broken, 3 unverified, 1 excluded" in done.stdout + done.stderr
+    assert not fetched(site) & set(CARTS)
+
+
+BUTTONS = {
+    "/list": "<button onclick=\"location.href='/list'\">Open</button>",
+    "/row": "<div onClick='window.location = \"row\"; return false;'>Open</div>",
+    "/maybe": "<button onclick=\"if (confirm('Sure?')) location = '/maybe'\">Open</button>",
+    "/page/": "<button onclick=\"location = '/page/' + number\">Open</button>",
+    "/cart/add/3": "<button onclick=\"location = '/cart/add/3'\">Buy</button>",
+}
+
+
+@pytest.mark.parametrize(("flags", "expected"), [((), {"/list", "/row"}), (MEMBER, set())])
+def test_only_a_guest_follows_buttons_with_a_literal_address(lab, flags, expected):
+    site = Site(lab, dict.fromkeys(BUTTONS, page({})))
+    site.pages["/"] = Reply("<h1>Home</h1>" + "".join(BUTTONS.values()))
+    run(lab, "crawl", site.url, *flags, *FAST)
+    assert fetched(site) == expected
+
+
+def test_buttons_lead_on_through_large_pages_also_after_a_resume(lab):
+    def step(number):
+        return Reply("<p>word " * 10_000 + f"<button onclick=\"location = '/{number + 1}'\">On</button>")
+
+    site = Site(lab, {"/": step(0), "/1": step(1), "/2": step(2), "/3": page({})})
+    run(lab, "crawl", site.url, *FAST, "--state", "state", "--max-pages", "2", code=4)
+    run(lab, "crawl", "--resume", "state", "--max-pages", "-")
+    assert fetched(site) == {"/1", "/2", "/3"}

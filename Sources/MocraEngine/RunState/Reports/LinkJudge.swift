@@ -74,7 +74,9 @@ struct LinkJudge {
             )
         }
         switch (history.fate, history.fetches.last) {
-        case (.filtered(.filter), _): return .excluded
+        case (.filtered(.filter), _):
+            return history.cause == SkipCause.action
+                ? .problem(isBroken: false, reason: SkipCause.action) : .excluded
         case (.filtered(let reason), _): return .problem(isBroken: false, reason: reason.explanation)
         case (.queued, _): return .problem(isBroken: false, reason: "the crawl stopped before it")
         case (_, let fetch?) where fetch.status >= 400: return verdict(status: fetch.status)

@@ -4,8 +4,7 @@ import MocraFastPath
 enum SkipCause {
     /// The message in the log row of a URL whose host's robots.txt is unknown.
     static let unreadRobots: String = "the host's robots.txt could not be read"
-    private static let action: String =
-        "its link seems to act on the site, and the crawl has credentials: --follow-actions allows it"
+    static let action: String = "its link seems to act on the site: --follow-actions allows it"
 
     /// Nil if the run has not stored enough to tell.
     ///

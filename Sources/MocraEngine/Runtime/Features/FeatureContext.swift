@@ -1,10 +1,12 @@
 import MocraFastPath
+import Synchronization
 
 /// What a feature may read about its run, and may ask of it from any thread.
 final class FeatureContext: Sendable {
     /// Nil for an in-memory run.
     let store: FeatureStore?
     private let context: RunContext
+    private let objects: Mutex<[ObjectIdentifier: any AnyObject & Sendable]> = Mutex([:])
 
     init(_ context: RunContext) {
         self.context = context
@@ -26,7 +28,6 @@ final class FeatureContext: Sendable {
     var sessions: RunSessions { context.sessions }
     var headerScope: HeaderScope { context.headerScope }
     var credentials: RunCredentials { context.credentials }
-    var actionLinks: ActionLinks { context.actionLinks }
     var retries: RunRetries { context.retries }
     var outputs: RunOutputs { context.outputs }
     var marks: RunMarks { context.telemetry.marks }
@@ -79,6 +80,15 @@ final class FeatureContext: Sendable {
     func end() async -> RunCoordinator.End { await context.coordinator.waitForEnd() }
 
     // MARK: Services
+
+    /// The run's one object of a type that several features use. It must not retain this context.
+    func shared<Object: AnyObject & Sendable>(_ make: () -> Object) -> Object {
+        objects.withLock { objects in
+            let object: Object = objects[ObjectIdentifier(Object.self)] as? Object ?? make()
+            objects[ObjectIdentifier(Object.self)] = object
+            return object
+        }
+    }
 
     func fail(_ error: EngineError) { context.coordinator.end(.failed(error)) }
 

@@ -15,7 +15,6 @@ final class RunContext: Sendable {
     // What is fetched, and when.
     let seeds: RunSeeds
     let urlRules: URLRules
-    let actionLinks: ActionLinks
     let blockLists: RunBlockLists
     let budgets: RunBudgets
     let limits: RunLimits
@@ -95,7 +94,6 @@ final class RunContext: Sendable {
         let marks = RunMarks(state?.opening.marks ?? []) { storage.putMeta($0, [1], host: "") }
         headerScope = HeaderScope(plan, seeds, marks)
         credentials = RunCredentials(plan, headerScope, marks)
-        actionLinks = ActionLinks(plan, urlRules.links, credentials)
         telemetry = RunTelemetry(
             events: events, marks: marks, fieldWatch: FieldWatch(events), selectorWatch: SelectorWatch(marks),
             isMetered: configuration.telemetry.metricsEnabled, tracer: options.tracer)

@@ -39,6 +39,8 @@ struct LoginLookahead {
     /// Follows the redirect, and returns whether it ends at the login form. False if in doubt, so that the
     /// redirect gets its usual probe.
     func findsForm(at target: WebURL, status: Int) async -> Bool {
+        let actions: ActionLinks = context.actionLinks
+        guard actions.evidence(againstRedirectOf: attempt.page, to: target) == nil else { return false }
         var page = Redirects.follow(attempt.page, status: status, to: target)
         // Without a place, the request is not conditional.
         (page.place, page.request.work) = (nil, RequestWork([.loginProbe, .urgent]))
@@ -63,7 +65,9 @@ struct LoginLookahead {
             let response = Response(Download(answer), pending: page, depth: 0, fetchMs: 0, fetchedAt: .now())
             let sign = SessionInspector(watch: watch, page: page, scope: scope, login: nil).sign(of: response)
             if sign == .reachedLogin || sign == .loggedOut { return true }
-            guard let next = response.writtenRedirectTarget else { break }
+            guard let next = response.writtenRedirectTarget,
+                actions.evidence(againstRedirectOf: page, to: next) == nil
+            else { break }
             // The hop may have renewed the session, and the probe must not send the old cookies.
             _ = context.sessions.takeCookies(response, module: attempt.module)
             page = Redirects.follow(page, status: response.status, to: next)

@@ -117,7 +117,8 @@ struct HistoryOpening {
         let freed: [String] = configuration.frontier.followedActions
         let isMember: Bool =
             context.modules.firstIndex { $0 === module }.map(context.credentials.areUsed) == true
-        return isMember || !freed.isEmpty ? HistoryKeys.hash("actions \(isMember) \(freed)").low : 0
+        // The number is that of the rules. Links that were stored under earlier ones must be judged again.
+        return isMember || !freed.isEmpty ? HistoryKeys.hash("actions 2 \(isMember) \(freed)").low : 0
     }
 
     /// Warns about each upsert table or directory that lacks the items of earlier passes.

@@ -98,6 +98,7 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
         // A login page belongs to the site, and may be the only way to its public pages.
         if response.failure == StandIn.loginPage.failure, modules[call.module].isSiteCrawl, call.node == 0 {
             output.followLinks(of: response)
+            context.actionLinks.mark(in: &output, of: response, module: call.module)
         }
     }
 

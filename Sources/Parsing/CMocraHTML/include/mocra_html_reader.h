@@ -65,4 +65,8 @@ void mocra_html_link_attributes_find(const uint8_t *data, mocra_html_range attri
 // where mocra_html_reader_next has to read the next token.
 bool mocra_html_reader_skip_to_anchor(mocra_html_reader *reader, mocra_html_link_attributes *out);
 
+// Whether "location" occurs in the value after any "lick=", as in an `onclick` attribute that leads
+// somewhere. It does not tokenize, and is linear in `length`.
+bool mocra_html_may_navigate_on_click(const uint8_t *data, size_t length);
+
 #endif

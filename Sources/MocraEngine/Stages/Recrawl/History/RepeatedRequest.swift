@@ -45,7 +45,9 @@ enum RepeatedRequest {
     ) throws(StoreError) -> (page: PendingRequest, depth: Int)? {
         guard !page.request.isEmpty, let node = pass.module.nodeIndex(NodeKey(page.step)) else { return nil }
         let row = try read(page.request, in: pass.reader.store)
-        if let parent = row.parent, pass.actionLinks?.acts(row.request.url, from: parent, module) == true {
+        if let parent = row.parent,
+            pass.actionLinks?.isActionByURL(row.request.url, from: parent, module) == true
+        {
             return nil
         }
         var request = row.request

@@ -12,7 +12,16 @@ struct LinkTarget {
             ActionWords.csrfNames.contains(name) || ActionWords.csrfParts.contains { name.contains($0) }
         }
 
-        var isToken: Bool { isCSRFToken || name == "token" }
+        var isToken: Bool { isCSRFToken || name == "token" && !value.allSatisfy(\.isNumber) }
+        /// Whether it could be a token under any name. A number, a short name and a URL could not.
+        var hasRandomValue: Bool {
+            let bytes: String.UTF8View = value.utf8
+            let isText: Bool = value.hasPrefix("/") || bytes.contains { " :".utf8.contains($0) }
+            return bytes.count >= 8 && bytes.contains(where: ASCII.isDigit)
+                && bytes.contains(where: ASCII.isLetter)
+                && (bytes.allSatisfy { ASCII.isDigit($0) || ASCII.isLetter($0) }
+                    || bytes.count >= 32 && !isText)
+        }
         var namesAction: Bool { name.hasSuffix("action") || ActionWords.actionParameters.contains(name) }
     }
 
@@ -48,9 +57,14 @@ struct LinkTarget {
 
     /// Whether only a link's markup or a text such as "Log out" could show that it acts.
     var isInert: Bool {
-        !hasLogoutParameter && !hasLogoutPath && !namesAction && verbBeforeIdentifier == nil
-            && lastVerb == nil
-            && !parameters.contains { $0.isToken || ActionWords.weakTokens.contains($0.name) }
+        !mayActUnlabelled && lastVerb == nil && !hasCertainVerb && !parameters.contains(where: \.namesAction)
+            && !parameters.contains { $0.hasRandomValue || ActionWords.displayParameters.contains($0.name) }
+    }
+
+    /// Whether it seems to act without any help from a link's text.
+    var mayActUnlabelled: Bool {
+        hasLogoutParameter || hasLogoutPath || namesAction || verbBeforeIdentifier != nil || storesChoice
+            || appliesVerbToObject(isButton: true, isLoose: false) || parameters.contains(where: \.isToken)
     }
 
     // MARK: Logging out
@@ -87,8 +101,11 @@ struct LinkTarget {
         guard let parent = folders.last, !ActionWords.accountFolders.contains(parent),
             segments.last?.contains(":") != true
         else { return false }
-        if folders.contains(where: ActionWords.subjectFolders.contains) { return true }
-        return folders.contains(where: ActionWords.manualFolders.contains)
+        let named: [String] = folders.filter {
+            ActionWords.manualFolders.contains($0) || ActionWords.subjectFolders.contains($0)
+        }
+        if !named.allSatisfy(ActionWords.applicationFolders.contains) { return true }
+        return !named.isEmpty
             && (folders.count > 1 || !isLabelled || segments.last?.first?.isUppercase == true)
     }
 
@@ -100,6 +117,87 @@ struct LinkTarget {
 
     /// Whether it has a verb that acts, whatever its link looks like.
     var namesAction: Bool { hasActionParameter || hasVerbAfterIdentifier || changesOwnData || startsDraft }
+
+    /// As `namesAction`, with a verb that leaves no doubt, as in `?add-to-cart=12`.
+    var namesCertainAction: Bool {
+        changesOwnData || hasVerbAfterIdentifier && hasCertainVerb
+            || hasActionParameter
+                && parameters.contains { parameter in
+                    Self.hasCertainVerb(
+                        parameter.namesAction ? ActionWords.words(of: parameter.value) : parameter.words)
+                }
+    }
+
+    var hasCertainVerb: Bool {
+        segments.contains { Self.hasCertainVerb(ActionWords.words(of: $0)) } || verbParameter != nil
+    }
+
+    /// Whether it has a certain verb and something to apply that to, as `/posts/a-title/delete` and
+    /// `/delete.php?file=a.txt` have. A manual's `/sql/delete` has not.
+    ///
+    /// - Parameters:
+    ///   - isButton: Whether its link is styled as one, which outweighs the look of a manual.
+    ///   - isLoose: Whether the verb may be any word of a segment, as in `/delete-post/12`.
+    func appliesVerbToObject(isButton: Bool, isLoose: Bool) -> Bool {
+        let verbParameter: Int? = verbParameter
+        let hasObjectParameter: Bool = parameters.indices.contains {
+            $0 != verbParameter && !parameters[$0].value.isEmpty
+                && !ActionWords.viewParameters.contains(parameters[$0].name)
+        }
+        if let verbParameter {
+            let parameter: Parameter = parameters[verbParameter]
+            let isInName: Bool = Self.hasCertainVerb(parameter.words) && !parameter.value.isEmpty
+            if isLoose, isInName || hasObjectParameter { return true }
+        }
+        let place: Int? = segments.indices.last {
+            verb(at: $0).map(ActionWords.certainVerbs.contains) == true
+                || isLoose && !isFile && Self.hasCertainVerb(ActionWords.words(of: segments[$0]))
+        }
+        guard let place else { return false }
+        let isStatic: Bool = segments.last?.contains(".htm") == true
+        if hasObjectParameter, hasExtension, !isStatic { return true }
+        let folders: ArraySlice<String> = segments[..<place].drop(while: ActionWords.isLanguageOrScript)
+        if !isButton, isStatic || folders.contains(where: ActionWords.manualFolders.contains) { return false }
+        if hasObjectParameter || place < segments.count - 1 && segments[place + 1] != "page" { return true }
+        guard let object = folders.last, !ActionWords.subjectFolders.contains(object),
+            !ActionWords.manualFolders.contains(object), !Self.isVersionOrDate(object)
+        else { return false }
+        return folders.count > 1 || isButton
+    }
+
+    /// The index of a parameter such as `page=delete_user`. A search and the folder "trash" have none.
+    private var verbParameter: Int? {
+        parameters.firstIndex {
+            !ActionWords.searchParameters.contains($0.name) && $0.value.lowercased() != "trash"
+                && (Self.hasCertainVerb($0.words) || Self.hasCertainVerb(ActionWords.words(of: $0.value)))
+        }
+    }
+
+    /// More than a few words are a title.
+    private static func hasCertainVerb(_ words: [String]) -> Bool {
+        words.count <= 3
+            && (words.contains(where: ActionWords.certainVerbs.contains)
+                || ActionWords.certainVerbs.contains(words.joined()))
+    }
+
+    /// As `v2`, `3.12` and the month in `/2021/05/delete`. `hasVerbAfterIdentifier` knows a record's number.
+    private static func isVersionOrDate(_ segment: String) -> Bool {
+        segment.dropFirst(segment.hasPrefix("v") ? 1 : 0).allSatisfy { $0.isNumber || $0 == "." }
+    }
+
+    /// The path of `/users/ann/ban` without `ann`.
+    var row: [String]? {
+        guard segments.count >= 3, let lastVerb else { return nil }
+        return segments.dropLast(2) + [lastVerb]
+    }
+
+    /// The folder of `/products/12/lock`, whose last word may be a verb or the name of that record.
+    var folderOfPossibleName: [String]? {
+        guard segments.count >= 3, parameters.isEmpty, ActionWords.isIdentifier(segments[segments.count - 2]),
+            lastVerb.map(ActionWords.ambiguousVerbs.contains) == true
+        else { return nil }
+        return segments.dropLast(2)
+    }
 
     /// As in `?action=trash`, `?delete_id=3` or `?id=3&delete`.
     private var hasActionParameter: Bool {
@@ -127,6 +225,10 @@ struct LinkTarget {
                 let verb = verb(at: index),
                 isIdentifier || ActionWords.certainVerbs.contains(verb)
             else { return false }
+            // Nobody marks a user, but a user may be called so.
+            if verb == "mark", index > 1, ActionWords.accountFolders.contains(segments[index - 2]) {
+                return false
+            }
             return !segments[..<index].suffix(3).indices.dropLast().contains {
                 segments[$0].count == 4 && (1990...2099).contains(Int(segments[$0]) ?? 0)
                     && segments[$0 + 1].count == 2 && (1...12).contains(Int(segments[$0 + 1]) ?? 0)
@@ -160,7 +262,9 @@ struct LinkTarget {
 
     var lastVerb: String? { segments.indices.last.flatMap(verb) }
 
-    private var isInManual: Bool { segments.dropLast().contains(where: ActionWords.manualFolders.contains) }
+    private var isInManual: Bool {
+        segments.dropLast().contains(where: ActionWords.applicationFolders.contains)
+    }
 
     private var hasIdentifierParameter: Bool {
         parameters.contains {
@@ -186,6 +290,30 @@ struct LinkTarget {
         guard (2...3).contains(words.count), isScript || words.count == 2 && !segments[index].contains("-")
         else { return nil }
         return [words[0], words[words.count - 1]].first(where: ActionWords.certainVerbs.contains)
+    }
+
+    // MARK: Choices
+
+    /// As in `/set-language/fr` or `/locale/switch/fr`. A site may keep that in its session.
+    var storesChoice: Bool {
+        let names: [[String]] =
+            [segments.suffix(3).flatMap { ActionWords.words(of: $0) }] + parameters.map(\.words)
+        return !isFile && !isInManual
+            && names.contains { words in
+                words.count <= 4
+                    && zip(words, words.dropFirst()).contains { first, second in
+                        [first, second].contains(where: ActionWords.choices.contains)
+                            && [first, second].contains(where: ["set", "switch", "change"].contains)
+                    }
+            }
+    }
+
+    /// Whether it asks for another style or theme than `page` has.
+    func setsDisplay(of page: LinkTarget) -> Bool {
+        parameters.contains { own in
+            ActionWords.displayParameters.contains(own.name) && !own.value.isEmpty
+                && !page.parameters.contains { $0.name == own.name && $0.value == own.value }
+        }
     }
 
     // MARK: Tokens

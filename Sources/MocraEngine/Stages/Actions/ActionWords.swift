@@ -31,7 +31,7 @@ enum ActionWords {
     static let logouts: Set<String> = [
         "logout", "logoff", "signout", "signoff", "logmeout", "userlogout", "dologout", "abmelden",
         "ausloggen", "deconnexion", "déconnexion", "sedéconnecter", "cerrarsesion", "cerrarsesión",
-        "uitloggen", "wyloguj", "выйти", "ログアウト", "退出登录", "登出", "로그아웃",
+        "sair", "salir", "uitloggen", "wyloguj", "выйти", "ログアウト", "退出登录", "登出", "로그아웃",
     ]
 
     /// Parameters whose value says what to do. So does any whose name ends in `action`.
@@ -54,8 +54,10 @@ enum ActionWords {
     static let csrfNames: Set<String> = [
         "sesskey", "sectok", "formhash", "formkey", "mypostkey", "logoutkey", "logouthash", "sesc", "crumb",
     ]
-    /// Tokens that are evidence only beside a verb.
-    static let weakTokens: Set<String> = ["hash", "auth", "key", "t", "signature", "sig"]
+    /// What a visitor chooses once for a whole site.
+    static let choices: Set<String> = ["lang", "language", "locale", "currency"]
+    /// Parameters that an application may store as its member's preference.
+    static let displayParameters: Set<String> = ["style", "theme", "skin", "whitespace"]
 
     static let downloadWords: Set<String> = [
         "download", "downloads", "attachment", "attachments", "export", "file", "files", "media", "expires",
@@ -65,13 +67,18 @@ enum ActionWords {
         "", "php", "asp", "aspx", "ashx", "jsp", "jspa", "do", "action", "cgi", "pl", "py", "cfm", "html",
         "htm",
     ]
-    /// Folders whose pages are named after their subject.
-    static let subjectFolders: Set<String> = [
-        "howto", "faq", "reference", "guide", "guides", "tutorial", "tutorials", "glossary", "commands",
-        "tag", "tags", "category", "topic", "topics", "questions", "man", "sql",
-    ]
-    /// As those, but also where an application may be installed.
+    /// Folders in which pages at any depth are named after their subject.
     static let manualFolders: Set<String> = [
+        "howto", "faq", "reference", "guide", "guides", "tutorial", "tutorials", "glossary", "commands",
+        "man",
+        "sql", "docs", "doc", "documentation", "manual", "help",
+    ]
+    /// Folders whose own pages are named so, while deeper ones may act on those.
+    static let subjectFolders: Set<String> = [
+        "tag", "tags", "category", "topic", "topics", "questions", "wiki", "blog",
+    ]
+    /// Those of both kinds in which an application may be installed.
+    static let applicationFolders: Set<String> = [
         "docs", "doc", "documentation", "manual", "help", "wiki", "blog",
     ]
     static let accountFolders: Set<String> = ["account", "accounts", "user", "users", "session", "sessions"]
@@ -83,6 +90,40 @@ enum ActionWords {
 
     static func isVerb(_ word: String) -> Bool {
         certainVerbs.contains(word) || ambiguousVerbs.contains(word)
+    }
+
+    /// Whether a path segment is like `de`, `pt-br` or `index.php`, which come before a site's own paths.
+    static func isLanguageOrScript(_ segment: String) -> Bool {
+        segment.hasPrefix("index.")
+            || segment.prefix(while: \.isLetter).count == 2 && segment.count <= 5
+                && !["my", "me"].contains(segment)
+    }
+
+    /// A quick test of a URL's text for a certain verb or a cart, as a word of its own.
+    static func mayHaveCertainVerb(_ text: Span<UInt8>) -> Bool {
+        let hashes: Set<UInt32> = verbHashes
+        let filter: [Bool] = verbFilter
+        var hash: UInt32 = 0
+        for index in 0...text.count {
+            if index < text.count, ASCII.isLetter(text[index]) {
+                hash = mix(hash, text[index])
+            } else if hash != 0 {
+                if filter[Int(hash >> 20)], hashes.contains(hash) { return true }
+                hash = 0
+            }
+        }
+        return false
+    }
+
+    private static let verbHashes: Set<UInt32> = Set(
+        certainVerbs.union(["cart", "basket", "wishlist"]).map { $0.utf8.reduce(0, mix) })
+    /// By the high bits of a hash. It spares most words the lookup.
+    private static let verbFilter: [Bool] = verbHashes.reduce(into: Array(repeating: false, count: 1 << 12)) {
+        $0[Int($1 >> 20)] = true
+    }
+
+    private static func mix(_ hash: UInt32, _ letter: UInt8) -> UInt32 {
+        (hash ^ UInt32(letter | 0x20)) &* 0x9E37_79B1
     }
 
     /// Whether the value of an action parameter, such as `trash`, `deleteComment` or `cart/remove`, acts.
