@@ -18,6 +18,8 @@ public struct Cookie: Sendable, Hashable {
     /// The SameSite attribute, which only a browser enforces. Equality ignores it, because a cookies.txt
     /// cannot hold it.
     package var sameSite = SameSite.lax
+    /// Whether the user has named it for a seed, and not for a host. It is neither compared nor stored.
+    package var followsSeed: Bool = false
 
     /// A cookie for one host, or with `includesSubdomains` for a domain.
     public init(

@@ -90,7 +90,9 @@ struct CookiePlan: Codable, Equatable {
                 }
                 let (name, value) = (Self.trimmed(parts[0]), Self.trimmed(parts[1]))
                 for (host, isSecure) in isSecure.sorted(by: { $0.key < $1.key }) {
-                    cookies.append(Cookie(name, value, domain: String(host), isSecure: isSecure))
+                    var cookie = Cookie(name, value, domain: String(host), isSecure: isSecure)
+                    cookie.followsSeed = true
+                    cookies.append(cookie)
                 }
             }
         }

@@ -61,7 +61,20 @@ def test_a_resume_keeps_the_cookie_the_suspects_and_the_verdict(lab, pages):
     titles(lab, site.url, "--state", "state", "--max-pages", pages, code=4)
     found = titles(lab, site.url, "--resume", "state", "--max-pages", "-")
     assert [found.count(topic) for topic in TOPICS] == [1] * len(TOPICS)
-    assert sum(path[1:] in TOPICS and not cookie for path, cookie in site.requests) == 3
+    # The fourth shows that the refusals have not just passed.
+    assert sum(path[1:] in TOPICS and not cookie for path, cookie in site.requests) == 4
+
+
+def test_refusals_that_pass_turn_no_cookies_on_and_lose_no_page(lab):
+    def serve(request):
+        if request.path == "/":
+            return setting("visitor=1", links(*TOPICS))
+        return REFUSALS["status"] if next(visits) < 3 else article(request.path[1:])
+
+    visits, site = itertools.count(), Scripted(lab, serve)
+    found = titles(lab, site.url)
+    assert [found.count(topic) for topic in TOPICS] == [1] * len(TOPICS)
+    assert sum(cookie is not None for _, cookie in site.requests) == 1
 
 
 def test_language_links_and_broken_links_cost_no_request_and_turn_no_cookies_on(lab):

@@ -9,8 +9,8 @@ struct OfferedCookies: Sendable {
         let url: WebURL
         /// The value of the Set-Cookie header.
         let field: String
-        /// False if a link's redirect has set it, which a visitor need not have followed.
-        let isForAll: Bool
+        /// False if it is a link's choice or its redirect has set it, since a visitor need not follow that.
+        var isForAll: Bool
 
         fileprivate var pair: Substring.UTF8View { field.utf8.prefix { $0 != UInt8(ascii: ";") } }
         fileprivate var name: Substring.UTF8View { pair.prefix { $0 != UInt8(ascii: "=") } }

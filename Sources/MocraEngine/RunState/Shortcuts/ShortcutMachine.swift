@@ -33,6 +33,7 @@ struct ShortcutMachine: Sendable {
         var page: PendingRequest
         var depth: Int
         var signature: UInt64 = 0
+        /// Empty once its failure has passed by itself.
         var shortcuts: Shortcut = []
     }
 
@@ -116,10 +117,24 @@ struct ShortcutMachine: Sendable {
         if isExplained { suspects.removeAll { $0.signature == symptom.signature } }
     }
 
-    /// Removes the suspects that took a shortcut which the site has lost.
+    /// Ends a test in which the symptom has gone away although the shortcut was taken again.
+    mutating func passed(_ symptom: Symptom) {
+        isTesting = false
+        isChanged = true
+        vainTests += 1
+        doubts.removeAll { $0.signature == symptom.signature }
+        for index in suspects.indices where suspects[index].signature == symptom.signature {
+            suspects[index].shortcuts = []
+        }
+    }
+
+    /// Removes the suspects that took a shortcut which the site has lost, and those whose failure has passed.
     mutating func takeSuspects(of lost: Shortcut) -> [Suspect] {
-        let due = suspects.filter { !$0.shortcuts.isDisjoint(with: lost) }
-        suspects.removeAll { !$0.shortcuts.isDisjoint(with: lost) }
+        func isDue(_ suspect: Suspect) -> Bool {
+            suspect.shortcuts.isEmpty || !suspect.shortcuts.isDisjoint(with: lost)
+        }
+        let due = suspects.filter(isDue)
+        suspects.removeAll(where: isDue)
         return due
     }
 

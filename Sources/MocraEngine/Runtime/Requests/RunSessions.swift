@@ -42,7 +42,12 @@ final class RunSessions: Sendable {
     }
 
     /// Stores the cookies that a response sets. Returns nil if none changed.
-    func takeCookies(_ response: borrowing Response, module: Int) -> CookieChanges? {
+    ///
+    /// - Parameter review: May remove some of the Set-Cookie fields first.
+    func takeCookies(
+        _ response: borrowing Response, module: Int,
+        review: (inout [String], borrowing Response) -> Void = { _, _ in }
+    ) -> CookieChanges? {
         guard let cookies else { return nil }
         if let target = response.redirectTarget, cookies.undecided.contains(module) {
             lostShortcuts.redirected(
@@ -55,6 +60,7 @@ final class RunSessions: Sendable {
         response.forEachHeader { name, value in
             if name.lowercased() == "set-cookie" { fields.append(value) }
         }
+        review(&fields, response)
         return cookies.take(
             fields, from: response.url, of: Self.session(of: response.request, module),
             at: response.fetchedAt)

@@ -69,7 +69,7 @@ struct LoginLookahead {
                 actions.evidence(againstRedirectOf: page, to: next) == nil
             else { break }
             // The hop may have renewed the session, and the probe must not send the old cookies.
-            _ = context.sessions.takeCookies(response, module: attempt.module)
+            _ = context.takeCookies(response, module: attempt.module)
             page = Redirects.follow(page, status: response.status, to: next)
         }
         watch.lookedInVain(at: target)

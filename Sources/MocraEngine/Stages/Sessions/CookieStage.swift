@@ -1,20 +1,25 @@
 /// Stores the cookies that a response sets. They commit with its page.
 final class CookieStage: Feature, ResponseStage {
-    private let sessions: RunSessions
+    private let context: FeatureContext
+    private let twins: TwinCookies?
 
     init?(_ context: FeatureContext) {
         guard context.sessions.cookies != nil else { return nil }
-        sessions = context.sessions
+        self.context = context
+        twins = TwinCookies(context)
     }
 
-    func addStages(to pipeline: Pipeline) { pipeline.response.append(self) }
+    func addStages(to pipeline: Pipeline) {
+        if let twins { pipeline.beforeFetch.append(twins) }
+        pipeline.response.append(self)
+    }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         // Its cookies would overwrite the new session's, or the token of the login form.
         guard attempt.isSessionReplaced?() != true else { return .next }
-        attempt.record.cookies = sessions.takeCookies(response, module: attempt.module)
+        attempt.record.cookies = context.takeCookies(response, module: attempt.module)
         return .next
     }
 
-    func forgetCookies() { sessions.cookies?.forgetAll() }
+    func forgetCookies() { context.sessions.cookies?.forgetAll() }
 }

@@ -81,6 +81,10 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
                 continue
             }
             let differs = await test(symptom, against: response, attempt)
+            if differs == true, await hasPassed(symptom, response, attempt) {
+                sites.update(site) { $0.passed(symptom) }
+                return attempt.entry.localRetries < Self.repeatsMax ? .repeatAtOnce : nil
+            }
             if differs == true { lose(symptom.shortcuts, attempt) }
             sites.update(site) { $0.tested(symptom, differs: differs) }
             if differs == nil, await attempt.services.dismissesWaitingPages() { return .putBack() }
@@ -207,9 +211,16 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
             }
         }
         let isStored = !module.isOpenCrawl && !module.isList
+        let choice: StoredChoice? = found.isEmpty ? nil : StoredChoice(response, of: module)
         return sites.update(attempt.url.domainKey) { [found] machine in
-            let isChoice = !found.allSatisfy(machine.cookies.isUsual)
-            for offer in found where machine.cookies.add(offer) && isStored { machine.isChanged = true }
+            var isChoice = false
+            for var offer in found {
+                if !machine.cookies.isUsual(offer) {
+                    isChoice = true
+                    if offer.isForAll, choice?.isStored(by: offer.field) == true { offer.isForAll = false }
+                }
+                if machine.cookies.add(offer), isStored { machine.isChanged = true }
+            }
             return (!machine.cookies.isEmpty, isChoice)
         }
     }
@@ -234,6 +245,28 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
             guard field != nil || url != attempt.url else { return nil }
             if let field { request.headers.append(HeaderField("Cookie", field)) }
         }
+        return await differs(from: response, request, of: page, attempt)
+    }
+
+    /// Repeats the request without cookies, since a site's refusals may have ended just before the test.
+    private func hasPassed(_ symptom: Symptom, _ response: borrowing Response, _ attempt: Attempt) async
+        -> Bool
+    {
+        guard symptom.shortcuts.contains(.cookies), symptom.isExplainedByOne,
+            symptom.signature != Self.noticeSignature
+        else { return false }
+        var page = attempt.entry.payload
+        page.place = nil
+        page.request.responseCache = .never
+        var request = attempt.services.request(for: page)
+        request.bodyBytesMax = 2 * ResponseLook.bodyBytesMax
+        return await differs(from: response, request, of: page, attempt) == true
+    }
+
+    private func differs(
+        from response: borrowing Response, _ request: FetchRequest, of page: PendingRequest,
+        _ attempt: Attempt
+    ) async -> Bool? {
         guard
             let answer = try? await attempt.services.fetch(
                 Subrequest(request, for: page.request, of: attempt.module, .navigation))
