@@ -7,9 +7,9 @@ import MocraFastPath
 struct DeclaredFiles: Sendable {
     static let key: NodeKey = "item_files"
 
-    private static let itemKey = "declared_item"
-    static let pageKey = "declared_page"
-    private static let stepKey = "declared_step"
+    private static let itemNote: RequestNote<String> = RequestNote(.fileItem)
+    static let pageNote: RequestNote<String> = RequestNote(.filePage)
+    private static let stepNote: RequestNote<String> = RequestNote(.fileStep)
     /// The most files per item. Each request repeats the item, so the cost grows quadratically.
     private static let filesMax = 1_000
 
@@ -75,7 +75,7 @@ struct DeclaredFiles: Sendable {
     static func expectsFile(_ request: Request, after redirectChain: [WebURL]) -> Bool {
         let link: WebURL = redirectChain.first ?? request.url
         let isPage: Bool =
-            link.href == request.meta[pageKey]
+            link.href == request.notes[pageNote]
             || FileName(link, type: nil, disposition: nil).impliedType?.isHTML == true
         return !isPage || StandIn.isSuggested(byRedirectOf: link, to: request.url)
     }
@@ -130,7 +130,7 @@ struct DeclaredFiles: Sendable {
     private func output(after request: Request, _ result: Result<SavedFile, FetchFailure>) throws
         -> NodeOutput
     {
-        guard let (front, url, back) = Self.split(Array((request.meta[Self.itemKey] ?? "").utf8)) else {
+        guard let (front, url, back) = Self.split(Array((request.notes[Self.itemNote] ?? "").utf8)) else {
             throw DeclaredError(message: "the request for a file has lost its item")
         }
         var output = NodeOutput()
@@ -141,9 +141,9 @@ struct DeclaredFiles: Sendable {
         }
         var writer = JSONWriter()
         writer.value(Outcome(url: url, result: result))
-        let origin = request.meta[Self.stepKey]
+        let origin = request.notes[Self.stepNote]
         output.itemStep = origin.map { NodeKey($0) }
-        try advance(front + writer.bytes + back, page: request.meta[Self.pageKey], step: origin, &output)
+        try advance(front + writer.bytes + back, page: request.notes[Self.pageNote], step: origin, &output)
         return output
     }
 
@@ -153,9 +153,9 @@ struct DeclaredFiles: Sendable {
         request.node = Self.key
         request.isStep = false
         request.dontFilter = true
-        request.meta[Self.itemKey] = String(decoding: item, as: UTF8.self)
-        request.meta[Self.pageKey] = page
-        request.meta[Self.stepKey] = step
+        request.notes[Self.itemNote] = String(decoding: item, as: UTF8.self)
+        request.notes[Self.pageNote] = page
+        request.notes[Self.stepNote] = step
         output.follow(request)
     }
 

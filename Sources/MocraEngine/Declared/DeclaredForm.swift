@@ -26,7 +26,7 @@ struct DeclaredForm: Sendable {
         if request.isSafe, values.contains(where: \.value.hasSecret) {
             throw DeclaredError(message: "the form has a secret, but would send it in a URL")
         }
-        request.meta[Redirects.boundBodyKey] = "yes"
+        request.notes[Redirects.boundBody] = "yes"
         return request
     }
 }

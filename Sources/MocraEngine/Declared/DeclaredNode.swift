@@ -35,9 +35,9 @@ struct DeclaredNode: Sendable {
     /// fetch.
     var readsInput = false
 
-    /// The key in a request's `meta` for the input.
-    private static let inputKey = "declared_input"
-    private static let charsetKey = "declared_charset"
+    /// The fields of the step's input, as a JSON object.
+    private static let inputNote: RequestNote<String> = RequestNote(.stepInput)
+    private static let charsetNote: RequestNote<String> = RequestNote(.stepCharset)
 
     // MARK: Requests
 
@@ -64,13 +64,13 @@ struct DeclaredNode: Sendable {
     private func addressed(_ request: Request, _ input: DeclaredInput) -> Request {
         var request = request
         request.node = key
-        if pagination != nil, let charset = input.charset { request.meta[Self.charsetKey] = charset }
+        if pagination != nil, let charset = input.charset { request.notes[Self.charsetNote] = charset }
         if keepsInput, !input.fields.isEmpty {
             var writer = JSONWriter()
             writer.beginObject()
             for (name, value) in input.fields.sorted(by: { $0.key < $1.key }) { writer.field(name, value) }
             writer.endObject()
-            request.meta[Self.inputKey] = String(decoding: writer.bytes, as: UTF8.self)
+            request.notes[Self.inputNote] = String(decoding: writer.bytes, as: UTF8.self)
         }
         return request
     }
@@ -100,8 +100,8 @@ struct DeclaredNode: Sendable {
 
     private func input(of page: Request) throws -> DeclaredInput {
         var input = DeclaredInput()
-        if let charset = page.meta[Self.charsetKey] { (input.charset, input.page) = (charset, page.url.href) }
-        guard let text = page.meta[Self.inputKey] else { return input }
+        if let charset = page.notes[Self.charsetNote] { (input.charset, input.page) = (charset, page.url.href) }
+        guard let text = page.notes[Self.inputNote] else { return input }
         let root = try JSONDocument(text).root
         input.fields = Dictionary(zip(root.names, root.elements.map(DeclaredValue.init))) { $1 }
         return input

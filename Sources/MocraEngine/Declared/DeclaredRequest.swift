@@ -81,7 +81,7 @@ struct DeclaredRequest: Sendable {
             }
             let (bytes, type) = try body.bytes(input, page, encoding)
             request.body = bytes
-            if body.hasSecret { request.meta[Redirects.boundBodyKey] = "yes" }
+            if body.hasSecret { request.notes[Redirects.boundBody] = "yes" }
             if let type, !headers.contains(where: { $0.name.lowercased() == "content-type" }) {
                 request.headers.append(HeaderField("Content-Type", type))
             }

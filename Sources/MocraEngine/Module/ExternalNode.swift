@@ -41,13 +41,13 @@ package enum ExternalAttempt: Sendable {
     /// The page ends without a fetch. `status` is that of a response that the step has made itself.
     case end(NodeOutput, status: Int?)
 
-    /// The keys of `meta` that tell the step about an attempt: its retries so far, and the cookies it sent.
-    package static let retriesKey: String = "retries"
-    package static let sentCookiesKey: String = "sent_cookies"
-    /// Where the cookies that a step has given a request apply.
-    package static let cookieScopesKey: String = "cookie_scopes"
+    /// These tell the step about an attempt: its retries so far, and the cookies it sent.
+    package static let retries: RequestNote<Int> = RequestNote(.attemptRetries)
+    package static let sentCookies: RequestNote<String> = RequestNote(.sentCookies)
+    /// For each cookie that a step has given a request, its domain and path, separated by semicolons.
+    package static let cookieScopes: RequestNote<String> = RequestNote(.cookieScopes)
     /// Its value is the same when a page is repeated after a crash.
-    package static let pageKey: String = "page"
+    package static let page: RequestNote<String> = RequestNote(.attemptPage)
 }
 
 /// The domains that an `ExternalNode`'s code has listed, which get the credentials among its default headers.

@@ -129,8 +129,8 @@ extension SiteModule: SeededModule {
 /// The step that parses pages. The sitemap steps are in SiteSitemaps.swift.
 struct SitePage: Node, SitemapReadingNode {
     static let key: NodeKey = "page"
-    /// The `meta` key that marks a page whose links are not followed.
-    private static let leafKey: String = "feed_entry"
+    /// Marks a page whose links are not followed.
+    private static let leafNote: RequestNote<Bool> = RequestNote(.feedEntry)
 
     let starts: [WebURL]
     let usesSitemaps: Bool
@@ -169,7 +169,7 @@ struct SitePage: Node, SitemapReadingNode {
         try await features?.followReferences(of: response, &output)
         output.isUnreadType = response.parent == nil && !response.isHTML && added?.file == nil
         if response.parent == nil, !usesSitemaps { followEntries(of: response, &output) }
-        guard seedEntries != .endingAtFeedEntries || response.meta[Self.leafKey] == nil else { return output }
+        guard seedEntries != .endingAtFeedEntries || response.request.notes[Self.leafNote] == nil else { return output }
         if response.parent != nil { followFeed(response, &output) }
         followLinks(of: response, &output)
         return output
@@ -236,7 +236,7 @@ struct SitePage: Node, SitemapReadingNode {
         let endsAtEntries = seedEntries == .endingAtFeedEntries && format?.isFeed == true
         output.follow(entriesOf: found) { request in
             request.isStep = !SiteSitemap.isFile(request)
-            if endsAtEntries { request.meta[Self.leafKey] = "true" }
+            if endsAtEntries { request.notes[Self.leafNote] = true }
         }
     }
 

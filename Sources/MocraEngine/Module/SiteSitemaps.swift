@@ -7,7 +7,7 @@ import MocraFastPath
 struct SiteRobots: Node {
     static let key: NodeKey = "robots"
     /// Marks the request for an origin whose seed URL looks like a sitemap, so that none has to be guessed.
-    private static let seededKey = "sitemap_seeded"
+    private static let seededNote: RequestNote<Bool> = RequestNote(.sitemapSeeded)
 
     /// Never called: other steps create this step's requests.
     func generate(_ input: Never, _ context: GenerateContext) async throws -> [Request] {}
@@ -20,7 +20,7 @@ struct SiteRobots: Node {
             var request = Request(RobotsTicket(origin: start.origin).home)
             request.node = key
             request.isStep = false
-            if SiteSitemap.isNamedLikeSitemap(start) { request.meta[seededKey] = "true" }
+            if SiteSitemap.isNamedLikeSitemap(start) { request.notes[seededNote] = true }
             return request
         }
     }
@@ -47,10 +47,10 @@ struct SiteRobots: Node {
     }
 
     private func guess(_ request: Request) -> [Request] {
-        guard request.meta[Self.seededKey] == nil, let url = try? WebURL("/sitemap.xml", base: request.url)
+        guard request.notes[Self.seededNote] == nil, let url = try? WebURL("/sitemap.xml", base: request.url)
         else { return [] }
         var guess = SiteSitemap.request(url, level: 0)
-        guess.meta[SiteSitemap.guessKey] = "true"
+        guess.notes[SiteSitemap.guessNote] = true
         return [guess]
     }
 }
@@ -61,18 +61,18 @@ struct SiteSitemap: Node {
     /// The size limit of the sitemap protocol.
     static var bodyBytesMax: Int? { SitemapLimits().decodedBytesMax }
 
-    /// The `meta` key for the number of sitemap indexes that led to a request.
-    private static let levelKey = "sitemap_level"
-    /// The `meta` key for the step that parses the listed pages.
-    private static let pagesKey = "sitemap_pages"
+    /// The number of sitemap indexes that led to a request.
+    private static let levelNote: RequestNote<Int> = RequestNote(.sitemapLevel)
+    /// The step that parses the listed pages.
+    private static let pagesNote: RequestNote<String> = RequestNote(.sitemapPages)
     /// Marks the request for /sitemap.xml, which nothing has named.
-    fileprivate static let guessKey = "sitemap_guess"
-    /// The `meta` key for how many of the sitemaps below an index may go before pages.
-    static let shareKey: String = "sitemap_share"
+    fileprivate static let guessNote: RequestNote<Bool> = RequestNote(.sitemapGuess)
+    /// How many of the sitemaps below an index may go before pages.
+    static let shareNote: RequestNote<Int> = RequestNote(.sitemapShare)
     /// Below the priority of every page that a sitemap lists.
     static let lastPriority: Int = -11
     /// Marks the request for an enclosure or an image.
-    private static let fileKey: String = "sitemap_file"
+    private static let fileNote: RequestNote<Bool> = RequestNote(.sitemapFile)
 
     /// Set if the crawl saves files, which then include enclosures and images.
     var saving: FileSaving?
@@ -86,21 +86,21 @@ struct SiteSitemap: Node {
         var request = Request(url)
         request.node = key
         request.isStep = false
-        request.meta[levelKey] = String(level)
-        if pages != SitePage.key { request.meta[pagesKey] = pages.name }
+        request.notes[levelNote] = level
+        if pages != SitePage.key { request.notes[pagesNote] = pages.name }
         return request
     }
 
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         let sitemap = Self.read(response, saving: saving, relations: relations)
         guard !sitemap.listsAnything, response.isHTML else { return sitemap.output }
-        var output = response.meta[Self.guessKey] == nil ? sitemap.output : Self.missing(response.url)
+        var output = response.request.notes[Self.guessNote] == nil ? sitemap.output : Self.missing(response.url)
         output.follow(contentsOf: Self.displacedPage(response))
         return output
     }
 
     func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
-        if response.meta[Self.guessKey] != nil, [404, 410].contains(response.status) { return NodeOutput() }
+        if response.request.notes[Self.guessNote] != nil, [404, 410].contains(response.status) { return NodeOutput() }
         return .items([SiteItem(response, title: nil, location: response.redirectTarget?.href)])
     }
 
@@ -118,8 +118,8 @@ struct SiteSitemap: Node {
 
     /// The warning for a request of this node that ended with an error; nil for other nodes.
     static func warning(for request: Request, _ record: FetchRecord) -> CrawlWarning? {
-        guard request.meta[levelKey] != nil else { return nil }
-        if request.meta[guessKey] != nil, [404, 410].contains(record.status) {
+        guard request.notes[levelNote] != nil else { return nil }
+        if request.notes[guessNote] != nil, [404, 410].contains(record.status) {
             return .sitemapMissing(request.url)
         }
         return .sitemapUnreadable(
@@ -145,7 +145,7 @@ struct SiteSitemap: Node {
         return [request]
     }
 
-    static func isFile(_ request: Request) -> Bool { request.meta[fileKey] != nil }
+    static func isFile(_ request: Request) -> Bool { request.notes[fileNote] != nil }
 
     /// The format of a sitemap, a feed or OPML, by its content and whatever its media type. Nil for anything
     /// else.
@@ -222,7 +222,7 @@ struct SiteSitemap: Node {
             var request = Request(url)
             request.node = SiteAsset.key
             request.isStep = false
-            request.meta[fileKey] = "true"
+            request.notes[fileNote] = true
             return request
         }
     }
@@ -274,7 +274,7 @@ struct SiteSitemap: Node {
     private static func last(_ sitemap: Request) -> Request {
         var request = sitemap
         request.priority = lastPriority
-        request.meta[shareKey] = "0"
+        request.notes[shareNote] = 0
         return request
     }
 
@@ -313,8 +313,8 @@ struct SiteSitemap: Node {
         var translations = SitemapTranslations(relations)
         var limits = SitemapLimits()
         limits.translationsMax = translations.countMax
-        let level = response.meta[levelKey].flatMap { Int($0) } ?? 0
-        let pages = response.meta[pagesKey].map { NodeKey($0) } ?? SitePage.key
+        let level = response.request.notes[levelNote] ?? 0
+        let pages = response.request.notes[pagesNote].map { NodeKey($0) } ?? SitePage.key
         var parser = SitemapParser(limits, isJSONFeed: isJSONFeed(response))
         var requests: [Request] = []
         var files: [Request] = []

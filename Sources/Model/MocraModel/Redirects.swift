@@ -12,8 +12,8 @@ extension Redirects {
         }
     }
 
-    /// The `meta` key that marks a request whose body must not be sent to another origin.
-    package static let boundBodyKey = "mocra_bound_body"
+    /// Marks a request whose body must not be sent to another origin.
+    package static let boundBody: RequestNote<String> = RequestNote(.boundBody)
 
     /// Builds the request that follows a redirect of `pending` to `target`.
     ///
@@ -31,7 +31,7 @@ extension Redirects {
         let leavesOrigin = target.origin != pending.request.url.origin
         let keepsBody =
             (307...308).contains(status)
-            && !(leavesOrigin && pending.request.meta[boundBodyKey] != nil)
+            && !(leavesOrigin && pending.request.notes[boundBody] != nil)
         if !keepsBody, pending.request.method != "HEAD" {
             next.request.method = "GET"
             next.request.body = []

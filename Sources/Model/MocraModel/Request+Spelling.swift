@@ -11,9 +11,6 @@ extension WebURL {
 }
 
 extension Request {
-    /// The key of `spelling` in stored `meta`.
-    static let spellingKey: String = "mocra_spelling"
-
     /// `url` as it was written. A spelling has no effect once the path or the query has changed.
     package var sentURL: WebURL {
         guard let spelling, let written = try? WebURL(url.origin + spelling),

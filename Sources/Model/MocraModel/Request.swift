@@ -13,6 +13,7 @@ public struct Request: Sendable {
         var headers: [HeaderField] = []
         var body: [UInt8] = []
         var meta: [String: String] = [:]
+        var notes: RequestNotes = RequestNotes()
         var timeoutMs: Int?
         var maxRetries: Int?
         var node: NodeKey?
@@ -143,6 +144,12 @@ public struct Request: Sendable {
     public var render: RenderOptions? {
         get { shared?.value.render }
         set { if newValue != shared?.value.render { details.render = newValue } }
+    }
+
+    /// What mocra's features keep with the request. The user's `meta` cannot reach them.
+    package var notes: RequestNotes {
+        get { shared?.value.notes ?? RequestNotes() }
+        set { if newValue != notes { details.notes = newValue } }
     }
 
     package var work: RequestWork? {

@@ -43,11 +43,6 @@ package struct RequestWork: Sendable, Equatable {
         package static let afterRefusal: Traits = Traits(rawValue: 32_768)
     }
 
-    /// The key in stored `meta`. Versions without this type pass it along unread.
-    static let metaKey: String = "mocra_work"
-    /// The key of `source`, which earlier versions pass along in the same way.
-    static let sourceKey: String = "mocra_source"
-
     /// Part of the request's identity, unless it is 0.
     package var salt: UInt64 = 0
     /// The salt of the following pages of its list.
@@ -84,34 +79,6 @@ package struct RequestWork: Sendable, Equatable {
 }
 
 extension Request {
-    private static let writtenKey: String = "mocra_written"
-
-    /// `meta`, `work`, `render`, `spelling` and `writtenURL` together, as rows and dead letters store them.
-    package var storedMeta: [String: String] {
-        get {
-            var stored = meta
-            if let work { stored[RequestWork.metaKey] = work.text }
-            if let source = work?.source, !source.isEmpty {
-                stored[RequestWork.sourceKey] = Base64.encode(source)
-            }
-            if let render { stored[RenderOptions.metaKey] = render.text }
-            if let spelling { stored[Self.spellingKey] = spelling }
-            if let writtenURL { stored[Self.writtenKey] = writtenURL.href }
-            return stored
-        }
-        set {
-            var own = newValue
-            work = own.removeValue(forKey: RequestWork.metaKey).flatMap(RequestWork.init(text:))
-            if let text = own.removeValue(forKey: RequestWork.sourceKey) {
-                work?.source = Base64.decode(text) ?? []
-            }
-            render = own.removeValue(forKey: RenderOptions.metaKey).flatMap(RenderOptions.init(text:))
-            spelling = own.removeValue(forKey: Self.spellingKey)
-            writtenURL = own.removeValue(forKey: Self.writtenKey).flatMap { try? WebURL($0) }
-            meta = own
-        }
-    }
-
     /// Whether its work has all of these traits.
     package func has(_ traits: RequestWork.Traits) -> Bool { work?.traits.isSuperset(of: traits) ?? false }
 

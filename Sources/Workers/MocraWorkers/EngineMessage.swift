@@ -140,7 +140,7 @@ enum EngineMessage {
 
     private static func fields(of request: Request, depth: Int, redirects: [WebURL]) -> MessagePackValue {
         let (meta, task) = (request.meta, TaskTag(request))
-        let retries: Int? = meta[ExternalAttempt.retriesKey].flatMap { Int($0) }
+        let retries: Int? = request.notes[ExternalAttempt.retries]
         func array(_ texts: [String]) -> MessagePackValue? {
             texts.isEmpty ? nil : .array(texts.map { .string($0) })
         }
@@ -152,8 +152,8 @@ enum EngineMessage {
             "context": text(meta[MetaKey.context]), "priority": MessagePackValue(request.priority),
             "depth": MessagePackValue(depth), "redirects": array(redirects.map(\.href)),
             "task_id": text(task?.id), "task_meta": text(task?.metaJSON),
-            "retries": retries.map { MessagePackValue($0) }, "key": text(meta[ExternalAttempt.pageKey]),
-            "sent_cookies": text(meta[ExternalAttempt.sentCookiesKey]),
+            "retries": retries.map { MessagePackValue($0) }, "key": text(request.notes[ExternalAttempt.page]),
+            "sent_cookies": text(request.notes[ExternalAttempt.sentCookies]),
         ])
     }
 }

@@ -9,7 +9,7 @@ struct GivenCookies {
 
     init(of request: Request) {
         guard let line = request.meta[MetaKey.cookies] else { return }
-        var scopes = (request.meta[MetaKey.cookieScopes] ?? "").split(separator: ";")[...]
+        var scopes = (request.notes[ExternalAttempt.cookieScopes] ?? "").split(separator: ";")[...]
         for pair in line.split(separator: ";") {
             let name = pair.prefix { $0 != "=" }
             let plain = Cookie(

@@ -13,8 +13,6 @@ enum MetaKey {
     static let attempts: String = "attempts"
     /// As in a `Cookie` header.
     static let cookies: String = "cookies"
-    /// For each of those cookies, its domain followed by its path, separated by semicolons.
-    static let cookieScopes: String = ExternalAttempt.cookieScopesKey
     /// In a dead letter: digests of the output that the page has committed, separated by spaces.
     static let written: String = "written"
 }
@@ -61,7 +59,7 @@ extension WorkerRequest {
         meta[MetaKey.statuses] = statuses
         if preparesAttempts { meta[MetaKey.attempts] = "1" }
         if !cookies.isEmpty { meta[MetaKey.cookies] = try cookieLine(host: String(url.host)) }
-        if !cookieScopes.isEmpty { meta[MetaKey.cookieScopes] = try cookieScopeLine() }
+        if !cookieScopes.isEmpty { request.notes[ExternalAttempt.cookieScopes] = try cookieScopeLine() }
         if !meta.isEmpty { request.meta = meta }
         return request
     }
@@ -77,7 +75,7 @@ extension WorkerRequest {
         for key in [MetaKey.callback, MetaKey.errback, MetaKey.context, MetaKey.statuses, MetaKey.cookies] {
             request.meta[key] = own.meta[key]
         }
-        request.meta[MetaKey.cookieScopes] = own.meta[MetaKey.cookieScopes]
+        request.notes[ExternalAttempt.cookieScopes] = own.notes[ExternalAttempt.cookieScopes]
         return request
     }
 

@@ -196,7 +196,7 @@ struct DeclaredHostileTests {
     func secretBodies() throws {
         var request = Request("http://a.test/login")
         (request.method, request.body) = ("POST", Array("pw=x".utf8))
-        request.meta[Redirects.boundBodyKey] = "yes"
+        request.notes[Redirects.boundBody] = "yes"
         let pending = PendingRequest(request: request, moduleIndex: 0, nodeIndex: 0)
         let near = Redirects.follow(pending, status: 307, to: try WebURL("http://a.test/in"))
         #expect(near.request.method == "POST" && near.request.body == request.body)

@@ -20,7 +20,7 @@ import Testing
         let modules = try DeclaredModule.read(try ConfigurationFile(name: "m.toml", .toml, Array(text.utf8)))
         let tester = try ModuleTester(modules[0])
         var request: Request = "http://a.test/?p=9999"
-        request.meta["declared_page"] = "9999"
+        request.notes[PaginationHistory.numberNote] = 9_999
         let before = try await tester.parse(try FixturePage("http://a.test/", html: "<p>a"), of: request)
         request = try #require(before.requests.first)
         let last = try await tester.parse(try FixturePage("http://a.test/", html: "<p>b"), of: request)

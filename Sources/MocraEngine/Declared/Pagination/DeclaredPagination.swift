@@ -68,7 +68,7 @@ struct DeclaredPagination: Sendable {
     func step(
         after page: borrowing Response, entries: Entries, _ node: DeclaredNode, _ input: DeclaredInput
     ) throws -> Step {
-        var history = PaginationHistory(page.meta)
+        var history = PaginationHistory(page.request.notes)
         var step = Step()
         if history.isProbe {
             if history.repeatsFirstPage(entries) {
@@ -106,10 +106,10 @@ struct DeclaredPagination: Sendable {
             history.number += 1
         }
         if isShort { request.work?.traits.insert(.expectsEnd) }
-        request.meta.merge(history.meta) { $1 }
+        history.write(to: &request.notes)
         if var probe = next.probe {
             history.isProbe = true
-            probe.meta.merge(history.meta) { $1 }
+            history.write(to: &probe.notes)
             step.requests.append(probe)
         }
         step.requests.append(request)

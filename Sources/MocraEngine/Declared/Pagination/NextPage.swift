@@ -145,9 +145,8 @@ struct NextPage {
         }
         var request = Request(page.url)
         (request.method, request.headers) = (page.request.method, page.request.headers)
-        (request.body, request.meta[Redirects.boundBodyKey]) = (
-            page.request.body, page.meta[Redirects.boundBodyKey]
-        )
+        request.body = page.request.body
+        request.notes[Redirects.boundBody] = page.request.notes[Redirects.boundBody]
         return request
     }
 

@@ -1,15 +1,15 @@
 import MocraFastPath
 
-/// What the earlier pages of a list contained. It travels in the request's `meta`, so it survives a resume.
+/// What the earlier pages of a list contained. It travels in the request's notes, so it survives a resume.
 struct PaginationHistory {
-    private static let numberKey = "declared_page"
-    private static let seenKey = "declared_seen"
-    private static let staleKey = "declared_stale"
-    private static let itemsKey = "declared_items"
-    private static let identicalKey = "declared_identical"
-    private static let positionKey = "declared_position"
-    private static let rowsKey = "declared_rows"
-    private static let modeKey = "declared_mode"
+    static let numberNote: RequestNote<Int> = RequestNote(.pageNumber)
+    private static let seenNote: RequestNote<String> = RequestNote(.seenEntries)
+    private static let staleNote: RequestNote<Int> = RequestNote(.stalePages)
+    private static let itemsNote: RequestNote<String> = RequestNote(.lastItems)
+    private static let identicalNote: RequestNote<Int> = RequestNote(.identicalPages)
+    private static let positionNote: RequestNote<String> = RequestNote(.bodyPosition)
+    private static let rowsNote: RequestNote<String> = RequestNote(.edgeRows)
+    private static let modeNote: RequestNote<String> = RequestNote(.pagingMode)
     /// Rows from the end of the previous page by which an overlap is recognised.
     private static let tailRows = 3
     /// The history keeps this many hashes from the start of the list, and as many from its end: past the
@@ -37,31 +37,31 @@ struct PaginationHistory {
     private var lastItems: String?
     private var seen: [UInt64]
 
-    init(_ meta: [String: String]) {
-        number = meta[Self.numberKey].flatMap { Int($0) } ?? 1
-        stalePages = meta[Self.staleKey].flatMap { Int($0) } ?? 0
-        identicalPages = meta[Self.identicalKey].flatMap { Int($0) } ?? 0
-        lastItems = meta[Self.itemsKey]
-        bodyPosition = meta[Self.positionKey]
-        let mode = meta[Self.modeKey] ?? ""
+    init(_ notes: RequestNotes) {
+        number = notes[Self.numberNote] ?? 1
+        stalePages = notes[Self.staleNote] ?? 0
+        identicalPages = notes[Self.identicalNote] ?? 0
+        lastItems = notes[Self.itemsNote]
+        bodyPosition = notes[Self.positionNote]
+        let mode = notes[Self.modeNote] ?? ""
         countsRows = mode.contains("r")
         usesGet = mode.contains("g")
         isProbe = mode.contains("p")
-        let rows = (meta[Self.rowsKey] ?? "").split(separator: " ").compactMap { UInt64($0, radix: 36) }
+        let rows = (notes[Self.rowsNote] ?? "").split(separator: " ").compactMap { UInt64($0, radix: 36) }
         (rowCount, edgeRows) = (Int(clamping: rows.first ?? 0), Array(rows.dropFirst()))
-        seen = (meta[Self.seenKey] ?? "").split(separator: " ").compactMap { UInt64($0, radix: 36) }
+        seen = (notes[Self.seenNote] ?? "").split(separator: " ").compactMap { UInt64($0, radix: 36) }
     }
 
-    var meta: [String: String] {
-        var meta = [Self.numberKey: "\(number)", Self.staleKey: "\(stalePages)"]
-        meta[Self.seenKey] = seen.map { String($0, radix: 36) }.joined(separator: " ")
-        meta[Self.positionKey] = bodyPosition
-        meta[Self.identicalKey] = "\(identicalPages)"
-        meta[Self.itemsKey] = lastItems
-        meta[Self.modeKey] = (countsRows ? "r" : "") + (usesGet ? "g" : "") + (isProbe ? "p" : "")
-        meta[Self.rowsKey] = ([UInt64(rowCount)] + edgeRows).map { String($0, radix: 36) }.joined(
+    func write(to notes: inout RequestNotes) {
+        notes[Self.numberNote] = number
+        notes[Self.staleNote] = stalePages
+        notes[Self.seenNote] = seen.map { String($0, radix: 36) }.joined(separator: " ")
+        notes[Self.positionNote] = bodyPosition
+        notes[Self.identicalNote] = identicalPages
+        notes[Self.itemsNote] = lastItems
+        notes[Self.modeNote] = (countsRows ? "r" : "") + (usesGet ? "g" : "") + (isProbe ? "p" : "")
+        notes[Self.rowsNote] = ([UInt64(rowCount)] + edgeRows).map { String($0, radix: 36) }.joined(
             separator: " ")
-        return meta
     }
 
     static func hash(_ bytes: [UInt8]) -> UInt64 { URLFingerprint(bytes.span).low }

@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// What a page has shown about one of its links. The note travels in the request's `meta`, so that it is
+/// What a page has shown about one of its links. The note travels with the request, so that it is
 /// stored with the queued URL and with the links that a recrawl replays.
 ///
 /// ```
@@ -34,7 +34,7 @@ struct LinkNote: Sendable {
 
     /// Units: Unicode scalars.
     static let textMax: Int = 40
-    static let key: String = "mocra_link"
+    private static let stored: RequestNote<String> = RequestNote(.link)
     /// The lowest result of `priority(of:)`.
     static let priorityMin: Int = -7
 
@@ -55,7 +55,7 @@ struct LinkNote: Sendable {
     init() {}
 
     init?(_ request: Request) {
-        guard !request.isPlain, let stored = request.meta[Self.key] else { return nil }
+        guard let stored = request.notes[Self.stored] else { return nil }
         let parts: [Substring] = stored[...].utf8
             .split(separator: UInt8(ascii: "\t"), omittingEmptySubsequences: false).map(Substring.init)
         guard parts.count == 7, let kind = Int(parts[0]).flatMap(Kind.init),
@@ -75,7 +75,7 @@ struct LinkNote: Sendable {
     func attach(to request: inout Request) {
         let flags: Int = (isNamed ? 1 : 0) | (isNofollow ? 2 : 0) | (isAboutPage ? 4 : 0)
         let source: String = source.map { String($0) } ?? ""
-        request.meta[Self.key] =
+        request.notes[Self.stored] =
             "\(kind.rawValue)\t\(tier.rawValue)\t\(flags)\t\(source)\t\(profile)\t\(base)\t\(text)"
     }
 

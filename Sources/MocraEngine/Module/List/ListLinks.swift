@@ -5,7 +5,7 @@ struct ListLinks: Node {
     /// `SiteAssets` addresses its requests to this key.
     static let key: NodeKey = SiteAsset.key
     /// Marks the request for a link, as opposed to an asset.
-    static let linkKey: String = "list_link"
+    static let linkNote: RequestNote<Bool> = RequestNote(.listLink)
 
     private let features: SiteFeatures
     private let recorder: LinkRecorder
@@ -74,7 +74,7 @@ struct ListLinks: Node {
         found.followLinks(of: response)
         for var request in found.requests {
             request.node = Self.key
-            request.meta[Self.linkKey] = "true"
+            request.notes[Self.linkNote] = true
             output.follow(request)
         }
     }

@@ -44,8 +44,8 @@ struct MoreEntries: Sendable {
 
     /// Compares what may differ among the entries of one sitemap: their step, and what their origin may get.
     private static func areAlike(_ one: Request, _ other: Request) -> Bool {
-        one.node == other.node && one.meta == other.meta && one.headers == other.headers
-            && one.body == other.body && one.dontFilter == other.dontFilter
+        one.node == other.node && one.meta == other.meta && one.notes == other.notes
+            && one.headers == other.headers && one.body == other.body && one.dontFilter == other.dontFilter
     }
 
     /// Changes all requests. `change` must not depend on their URLs.

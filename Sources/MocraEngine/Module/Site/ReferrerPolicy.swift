@@ -14,7 +14,7 @@ enum ReferrerPolicy: String {
     case unsafeURL = "unsafe-url"
 
     private static let usual: ReferrerPolicy = .strictOriginWhenCrossOrigin
-    private static let metaKey: String = "referrer_policy"
+    private static let note: RequestNote<String> = RequestNote(.referrerPolicy)
     /// The names that only a `meta` element may have.
     private static let legacy: [String: ReferrerPolicy] = [
         "never": .noReferrer, "always": .unsafeURL, "default": usual,
@@ -37,11 +37,11 @@ enum ReferrerPolicy: String {
     }
 
     init(storedIn request: Request) {
-        self = request.meta[Self.metaKey].flatMap(Self.init(named:)) ?? Self.usual
+        self = request.notes[Self.note].flatMap(Self.init(named:)) ?? Self.usual
     }
 
     func store(in request: inout Request) {
-        if self != Self(storedIn: request) { request.meta[Self.metaKey] = rawValue }
+        if self != Self(storedIn: request) { request.notes[Self.note] = rawValue }
     }
 
     /// Nil for no header.

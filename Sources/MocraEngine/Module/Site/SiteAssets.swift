@@ -2,8 +2,8 @@ import MocraFastPath
 
 /// The embedded files of one page, style sheet or SVG file.
 struct SiteAssets {
-    /// Where a request keeps the number of style sheets and SVG files that led to it.
-    private static let levelKey = "asset_level"
+    /// The number of style sheets and SVG files that led to a request.
+    private static let levelNote: RequestNote<Int> = RequestNote(.assetLevel)
     /// The longest chain of imports. Assets have their page's depth, so the depth limit cannot end one.
     private static let levelsMax = 8
 
@@ -25,7 +25,7 @@ struct SiteAssets {
             }
         isTruncated = response.takeExtractionFault() != nil
         guard !assets.isEmpty else { return }
-        let level = response.isHTML ? 0 : (response.meta[Self.levelKey].flatMap { Int($0) } ?? 0) + 1
+        let level = response.isHTML ? 0 : (response.request.notes[Self.levelNote] ?? 0) + 1
         let limits = ExtractionLimits()
         var bytes = 0
         var seen: Set<String> = []
@@ -53,7 +53,7 @@ struct SiteAssets {
             guard let url else { continue }
             var request = Request(response.written(url, from: asset.reference))
             (request.node, request.isStep) = (SiteAsset.key, false)
-            if level > 0 { request.meta[Self.levelKey] = String(level) }
+            if level > 0 { request.notes[Self.levelNote] = level }
             (asset.referrerPolicy.flatMap(ReferrerPolicy.init(named:)) ?? policy).store(in: &request)
             requests.append(request)
         }

@@ -278,7 +278,7 @@ enum MovedRecord: Sendable {
         request.work?.source = []
         request.work?.level = 0
         // Steps count on from these numbers.
-        for case let number? in request.meta.values.map({ Int($0) }) { _ = try small(number) }
+        for case let number? in request.metaAndNotes.values.map({ Int($0) }) { _ = try small(number) }
         if request.has(.listInput) { _ = try checked(ListInput(request)) }
         return request
     }

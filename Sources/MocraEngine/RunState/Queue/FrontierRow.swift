@@ -95,7 +95,7 @@ extension FrontierRow {
     }
 
     private var hasDetails: Bool {
-        request.method != "GET" || !request.headers.isEmpty || !request.body.isEmpty || !request.meta.isEmpty
+        request.method != "GET" || !request.headers.isEmpty || !request.body.isEmpty || request.hasMetaOrNotes
             || request.priority != 0 || request.timeoutMs != nil || request.maxRetries != nil
             || request.work != nil || request.spelling != nil || request.writtenURL != nil
     }

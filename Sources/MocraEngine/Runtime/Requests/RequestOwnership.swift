@@ -35,8 +35,8 @@ final class RequestOwnership: Sendable {
         request.work = isEnabled && hasSession[module] ? RequestWork(.search) : nil
         guard isEnabled, !isShared, !request.isPlain else { return }
         // Earlier versions stored no cookie scopes, and their seeds must keep their identity.
-        let meta = request.meta.filter {
-            $0.key != Redirects.boundBodyKey && $0.key != ExternalAttempt.cookieScopesKey
+        let meta = request.metaAndNotes.filter {
+            $0.key != RequestNoteKey.boundBody.storedName && $0.key != RequestNoteKey.cookieScopes.storedName
         }
         let details =
             meta.map { "\($0)\0\($1)" }.sorted() + request.headers.map { "\($0.name)\0\($0.value)" }
@@ -58,7 +58,7 @@ final class RequestOwnership: Sendable {
     // MARK: Sessions
 
     func sessionUse(of pending: PendingRequest) -> SessionUse {
-        if !pending.request.isPlain, pending.request.meta[SiteSitemap.shareKey] != nil { return .sitemap }
+        if pending.request.notes[text: .sitemapShare] != nil { return .sitemap }
         guard isEnabled, usesSession(pending) else { return .shared }
         let request = pending.request
         if request.has(.holdsSession) { return .continuation }

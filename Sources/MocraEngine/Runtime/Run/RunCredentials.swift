@@ -54,6 +54,6 @@ final class RunCredentials: Sendable {
 extension Request {
     /// Whether its body has a password, or a secret of a declared module.
     var hasSecretBody: Bool {
-        !isSafe && (meta[Redirects.boundBodyKey] != nil || LoginForm.hasPassword(self))
+        !isSafe && (notes[Redirects.boundBody] != nil || LoginForm.hasPassword(self))
     }
 }

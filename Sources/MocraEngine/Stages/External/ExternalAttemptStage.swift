@@ -16,7 +16,7 @@ final class ExternalAttemptStage: FetchStage, SendStage {
             return .end(.deadLetter(.parse, failure.description))
         }
         if attempt.entry.retries > 0 {
-            attempt.page.request.meta[ExternalAttempt.retriesKey] = "\(attempt.entry.retries)"
+            attempt.page.request.notes[ExternalAttempt.retries] = attempt.entry.retries
         }
         if step.preparesAttempts(of: attempt.page.request) { return .wait }
         // A redirect has its request's `meta`, and must not replace what the response has just set.

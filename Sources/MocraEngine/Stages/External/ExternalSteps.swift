@@ -110,9 +110,9 @@ private final class ExternalStage: ResponseStage, VerdictStage {
         let answer = response.download.owned()
         var page = attempt.page
         let identity = context.modules[attempt.module].identity(of: attempt.entry.payload)
-        page.request.meta[ExternalAttempt.pageKey] = String(identity.high ^ identity.low, radix: 36)
+        page.request.notes[ExternalAttempt.page] = String(identity.high ^ identity.low, radix: 36)
         if let cookies = attempt.sent?.headers.first(where: \.isCookie) {
-            page.request.meta[ExternalAttempt.sentCookiesKey] = cookies.value
+            page.request.notes[ExternalAttempt.sentCookies] = cookies.value
         }
         response = Response(answer, pending: page, replacing: response)
         if waiting.insert(attempt.id).inserted, waiting.count == capacity {

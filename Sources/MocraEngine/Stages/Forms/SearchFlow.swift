@@ -101,7 +101,7 @@ final class SearchFlow: OutputStage {
                 request.work =
                     readsSearch
                     ? RequestWork(salt: salt, [.proposed, .holdsSession])
-                    : RequestWork(salt: request.meta.isEmpty ? 0 : salt, .proposed)
+                    : RequestWork(salt: request.hasMetaOrNotes ? salt : 0, .proposed)
                 output.follow(request)
             }
         }

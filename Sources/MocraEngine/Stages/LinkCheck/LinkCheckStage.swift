@@ -24,7 +24,7 @@ final class LinkCheckStage: Feature, HeaderStage, ResponseStage {
     /// would answer that with a page, so assets keep their header.
     func addHeaders(to headers: inout [HeaderField], of page: PendingRequest) {
         guard checksLinks[page.moduleIndex],
-            page.nodeIndex == 0 || page.request.meta[ListLinks.linkKey] != nil,
+            page.nodeIndex == 0 || page.request.notes[ListLinks.linkNote] != nil,
             CacheRules.value("accept", headers) == nil
         else { return }
         headers.append(HeaderField("Accept", "text/html,*/*;q=0.8"))

@@ -100,7 +100,7 @@ struct SignIn: Sendable {
         var request = request
         request.normalizeURL()
         // A password must not follow a redirect to another site, or reach a cache.
-        request.meta[Redirects.boundBodyKey] = "login"
+        request.notes[Redirects.boundBody] = "login"
         request.headers.append(HeaderField("Cache-Control", "no-store"))
         let response = try await services.fetchInSession(
             PendingRequest(request: request, moduleIndex: module, nodeIndex: 0))

@@ -114,6 +114,7 @@ final class MiddlewareStage: Feature, FetchStage, SendStage, ResponseStage, Fail
         next.redirectChain.append(attempt.url)
         next.request.normalizeURL()
         next.request.meta.merge(page.request.meta) { own, _ in own }
+        next.request.notes.inherit(page.request.notes)
         (next.request.work, next.request.dontFilter) = (page.request.work, true)
         if next.request.url == attempt.url { next.request.responseCache = .never }
         if next.request.url.origin != attempt.url.origin {
@@ -139,7 +140,7 @@ final class MiddlewareStage: Feature, FetchStage, SendStage, ResponseStage, Fail
             return "is outside the module's scope"
         }
         guard request.url.origin != original.url.origin, !request.body.isEmpty, request.body == original.body,
-            original.meta[Redirects.boundBodyKey] != nil || LoginForm.hasPassword(original)
+            original.notes[Redirects.boundBody] != nil || LoginForm.hasPassword(original)
         else { return nil }
         return "would send credentials to another origin"
     }

@@ -28,7 +28,7 @@ final class SitemapOrder: Feature, VerdictStage {
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
         guard !attempt.output.listedRequests.isEmpty else { return verdict }
-        let own = attempt.page.request.meta[SiteSitemap.shareKey].flatMap { Int($0) }
+        let own = attempt.page.request.notes[SiteSitemap.shareNote]
         var requests = attempt.output.listedRequests
         let hasFiles = !context.urlRules.hasCurrentRows && requests.contains(where: SiteSitemap.isFile)
         guard own != nil || hasFiles || requests.contains(where: { $0.node == SiteSitemap.key }) else {
@@ -74,7 +74,7 @@ final class SitemapOrder: Feature, VerdictStage {
         let early = min(share, sitemaps.count)
         for (place, index) in sitemaps.enumerated() {
             let rest = place < early ? (share - early) / early : 0
-            requests[index].meta[SiteSitemap.shareKey] = String(place == 0 && early > 0 ? max(1, rest) : rest)
+            requests[index].notes[SiteSitemap.shareNote] = place == 0 && early > 0 ? max(1, rest) : rest
             if place >= early { requests[index].priority = lastPriority }
         }
     }

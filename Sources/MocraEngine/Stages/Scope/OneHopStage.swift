@@ -3,8 +3,8 @@ import MocraFastPath
 /// Ends a site crawl at the linked files and the pages of `frontier.one_hop` beyond its scope: their links
 /// are not followed, and they get only the cookies that their own chain of redirects has set.
 final class OneHopStage: Feature, SendStage, ResponseStage, VerdictStage {
-    /// The `meta` key for those cookies. Each line has a URL, a space and a Set-Cookie field.
-    private static let cookiesKey: String = "one_hop_cookies"
+    /// Those cookies. Each line has a URL, a space and a Set-Cookie field.
+    private static let cookiesNote: RequestNote<String> = RequestNote(.oneHopCookies)
     private static let cookieBytesMax: Int = 16 << 10
 
     private let context: FeatureContext
@@ -27,7 +27,7 @@ final class OneHopStage: Feature, SendStage, ResponseStage, VerdictStage {
     func send(_ request: inout FetchRequest, for attempt: Attempt?) {
         guard let attempt, isBeyondScope(attempt) else { return }
         request.headers.removeAll(where: \.isCookie)
-        guard let lines = attempt.page.request.meta[Self.cookiesKey] else { return }
+        guard let lines = attempt.page.request.notes[Self.cookiesNote] else { return }
         var jar = CookieJar()
         for line in lines.split(separator: "\n") {
             let source = line.prefix { $0 != " " }
@@ -42,12 +42,12 @@ final class OneHopStage: Feature, SendStage, ResponseStage, VerdictStage {
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         guard response.header("set-cookie") != nil, isBeyondScope(attempt) else { return .next }
-        var lines = attempt.page.request.meta[Self.cookiesKey] ?? ""
+        var lines = attempt.page.request.notes[Self.cookiesNote] ?? ""
         response.forEachHeader { name, value in
             guard name.lowercased() == "set-cookie", lines.utf8.count < Self.cookieBytesMax else { return }
             lines += "\(attempt.url.href) \(value)\n"
         }
-        attempt.next?.request.meta[Self.cookiesKey] = lines
+        attempt.next?.request.notes[Self.cookiesNote] = lines
         return .next
     }
 

@@ -17,13 +17,13 @@ package struct TaskKey: Sendable, Hashable {
     }
 }
 
-/// Says which task a request belongs to. It is in the request's `meta`, and so in its dead letter too.
+/// Says which task a request belongs to. It is in the request's notes, and so in its dead letter too.
 package struct TaskTag: Sendable, Equatable {
-    private static let idKey: String = "mocra_task_id"
-    private static let metaKey: String = "mocra_task_meta"
+    private static let idNote: RequestNote<String> = RequestNote(.taskID)
+    private static let metaNote: RequestNote<String> = RequestNote(.taskMeta)
     /// The page's number in base 36, a space, and the task's host. A task's first request has none.
-    private static let pageKey: String = "mocra_task_page"
-    private static let priorityKey: String = "mocra_task_priority"
+    private static let pageNote: RequestNote<String> = RequestNote(.taskPage)
+    private static let priorityNote: RequestNote<Int> = RequestNote(.taskPriority)
     /// A task's priority outweighs those that a module gives its requests, up to this difference.
     private static let priorityStep: Int = 1 << 16
 
@@ -38,10 +38,10 @@ package struct TaskTag: Sendable, Equatable {
     init(id: String, metaJSON: String) { (self.id, self.metaJSON) = (id, metaJSON) }
 
     package init?(_ request: Request) {
-        let meta = request.meta
-        guard let id = meta[Self.idKey] else { return nil }
-        self.init(id: id, metaJSON: meta[Self.metaKey] ?? "")
-        guard let parts = meta[Self.pageKey]?.split(separator: " ", maxSplits: 1), parts.count == 2 else {
+        let notes: RequestNotes = request.notes
+        guard let id = notes[Self.idNote] else { return nil }
+        self.init(id: id, metaJSON: notes[Self.metaNote] ?? "")
+        guard let parts = notes[Self.pageNote]?.split(separator: " ", maxSplits: 1), parts.count == 2 else {
             return
         }
         (page, home) = (UInt64(parts[0], radix: 36), String(parts[1]))
@@ -51,20 +51,21 @@ package struct TaskTag: Sendable, Equatable {
 
     /// Makes a request this task's. The run's seen set does not apply to it, and its items' ids are its own.
     func attach(to pending: inout PendingRequest) {
-        var meta = pending.request.meta
-        meta[Self.idKey] = id
-        meta[Self.metaKey] = metaJSON.isEmpty ? nil : metaJSON
-        meta[Self.pageKey] = page.map { "\(String($0, radix: 36)) \(home)" }
-        (pending.request.meta, pending.request.dontFilter) = (meta, true)
+        var notes: RequestNotes = pending.request.notes
+        notes[Self.idNote] = id
+        notes[Self.metaNote] = metaJSON.isEmpty ? nil : metaJSON
+        notes[Self.pageNote] = page.map { "\(String($0, radix: 36)) \(home)" }
+        pending.request.notes = notes
+        pending.request.dontFilter = true
         pending.lineage = .input(Int((page ?? 0) >> 1), of: key.hash)
     }
 
-    static func priority(of request: Request) -> Int { request.meta[priorityKey].flatMap { Int($0) } ?? 0 }
+    static func priority(of request: Request) -> Int { request.notes[priorityNote] ?? 0 }
 
     /// Gives a request its task's priority, which its own links inherit.
     static func setPriority(_ priority: Int, of candidate: inout QueueCandidate) {
         guard priority != 0, StreamTask.priorities ~= priority else { return }
-        candidate.payload.request.meta[priorityKey] = String(priority)
+        candidate.payload.request.notes[priorityNote] = priority
         // A request that continues a session must stay first.
         if candidate.priority.magnitude < 1 << 30 { candidate.priority += priority * priorityStep }
     }

@@ -2,8 +2,8 @@ import MocraFastPath
 
 /// Keeps reserved documents from their steps, and records in other items which preferences applied.
 final class UsageOutput: Feature, ResponseStage, VerdictStage {
-    /// In the `meta` of the request for an item's file: the record of the item's page.
-    private static let recordKey: String = "usage_record"
+    /// In the request for an item's file: the record of the item's page.
+    private static let recordNote: RequestNote<String> = RequestNote(.usageRecord)
     private static let statementsMax: Int = 16
 
     private let gate: UsageGate
@@ -65,7 +65,7 @@ final class UsageOutput: Feature, ResponseStage, VerdictStage {
         guard case .commit = verdict, !attempt.output.items.isEmpty || attempt.output.hasRequests else {
             return verdict
         }
-        let inherited = attempt.rules?.reach == .itemFile ? attempt.page.request.meta[Self.recordKey] : nil
+        let inherited = attempt.rules?.reach == .itemFile ? attempt.page.request.notes[Self.recordNote] : nil
         guard
             let record = inherited
                 ?? note?.preferences.map({ Self.record($0, gate.purposes[attempt.module]) })
@@ -73,7 +73,7 @@ final class UsageOutput: Feature, ResponseStage, VerdictStage {
         if attempt.output.listedRequests.contains(where: { $0.node == DeclaredFiles.key }) {
             var requests = attempt.output.listedRequests
             for index in requests.indices where requests[index].node == DeclaredFiles.key {
-                requests[index].meta[Self.recordKey] = record
+                requests[index].notes[Self.recordNote] = record
             }
             attempt.output = attempt.output.replacing(requests: requests, keepsLinks: true)
         }

@@ -386,7 +386,7 @@ public struct ArchiveReplay: Sendable {
         var request = Request(url)
         // An archive has the URL that was sent, and the crawl's items had its key.
         if answer.facts != nil { request.move(to: url) }
-        if !facts.notes.isEmpty { request.meta = facts.notes }
+        if !facts.notes.isEmpty { request.metaAndNotes = facts.notes }
         var pending = PendingRequest(request: request, moduleIndex: 0, nodeIndex: nodeIndex)
         pending.parent = facts.parent.flatMap { try? WebURL($0) }
         pending.redirectChain = facts.redirectChain.compactMap { try? WebURL($0) }

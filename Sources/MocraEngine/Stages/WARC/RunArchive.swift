@@ -142,7 +142,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         let module = modules[page.moduleIndex]
         var facts = ArchivedFacts()
         facts.module = module.name
-        facts.notes = page.request.meta
+        facts.notes = page.request.metaAndNotes
         masking?.mask(notes: &facts.notes)
         facts.node = module.nodes[page.nodeIndex].key.name
         facts.depth = depth

@@ -43,9 +43,6 @@ extension RenderOptions {
         package init() {}
     }
 
-    /// The key in stored `meta`. Versions without rendering pass it along unread.
-    static let metaKey: String = "mocra_render"
-
     /// Decodes the stored form that the `text` property produces. Returns nil for any other string.
     init?(text: String) {
         guard let bytes = Base64.decode(text),

@@ -11,7 +11,7 @@ package struct ListInput: Sendable, Equatable {
     package static let bytesMax: Int = 32 << 10
     /// The URL of an invalid input. It is never fetched, and needs no lookup.
     package static let invalidURL: Request = "http://0.0.0.0/"
-    private static let metaKey: String = "mocra_input"
+    private static let note: RequestNote<String> = RequestNote(.listInput)
 
     package let url: WebURL
     /// The row's first line in its file, or its position among a task's seeds. From 1.
@@ -87,7 +87,7 @@ package struct ListInput: Sendable, Equatable {
 
     /// The input of a list's request, or of a redirect that it led to.
     package init?(_ request: Request) {
-        guard request.has(.listInput), let encoded = request.meta[Self.metaKey] else { return nil }
+        guard request.has(.listInput), let encoded = request.notes[Self.note] else { return nil }
         self.init(encoded: encoded)
     }
 
@@ -122,7 +122,7 @@ package struct ListInput: Sendable, Equatable {
     /// Stores this input in the request and salts the request's identity, so that two inputs with the same
     /// URL are not duplicates.
     package func attach(to request: inout Request) {
-        request.meta[Self.metaKey] = encoded
+        request.notes[Self.note] = encoded
         let salt = URLFingerprint(Array("\(line) \(attempt) \(textJSON)".utf8).span).low | 1
         request.work = RequestWork(salt: salt, isValid ? .listInput : [.listInput, .unfetched])
     }

@@ -106,7 +106,9 @@ struct HistoryPass: Sendable {
         var request = request
         request.work = nil
         var hash = request.identity(namespace: step.map { HistoryKeys.hash($0).high } ?? 0)
-        if let page = request.meta[DeclaredFiles.pageKey] { hash = hash.mixed(with: HistoryKeys.hash(page)) }
+        if let page = request.notes[DeclaredFiles.pageNote] {
+            hash = hash.mixed(with: HistoryKeys.hash(page))
+        }
         return HistoryKeys.ID(host: KeyLayout.sharded.hostKey(of: request.url), hash: hash)
     }
 
@@ -116,7 +118,11 @@ struct HistoryPass: Sendable {
             return HistoryKeys.ID(
                 host: KeyLayout.sharded.hostKey(of: input.url), hash: HistoryKeys.hash(input.textJSON))
         }
-        return Self.id(of: request, step: module.listsPages ? nil : module.nodes[step].key.name)
+        let id = Self.id(of: request, step: module.listsPages ? nil : module.nodes[step].key.name)
+        guard let number = request.notes[PaginationHistory.numberNote] else { return id }
+        // The pages of a list that the session holds may all have one URL.
+        if request.has(.holdsSession) { return id.mixed(withNumber: number) }
+        return id.asStored(nearNumber: number, in: reader)
     }
 
     func inputDigest(of page: PendingRequest) -> UInt64 {
@@ -125,7 +131,7 @@ struct HistoryPass: Sendable {
         if wantsDocuments { digest = ~digest }
         // An input's validators are only for the URL that sent them.
         if module.isList { return digest &+ page.request.url.fingerprint.low }
-        for (name, value) in page.request.meta where name != RepeatedRequest.metaKey {
+        for (name, value) in page.request.metaAndNotes where name != RepeatedRequest.note.key.storedName {
             digest &+= HistoryKeys.hash("\(name)\0\(value)").low
         }
         for field in page.request.headers {

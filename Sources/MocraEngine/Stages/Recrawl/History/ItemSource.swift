@@ -43,7 +43,7 @@ struct ItemSource: Sendable {
         if !request.isEmpty {
             let row = try RepeatedRequest.read(request, in: pass.reader.store)
             if Self.needsOnlyURL(row.request, listsPages: pass.module.listsPages) {
-                (depth, number) = (row.depth, PaginationHistory(row.request.meta).number)
+                (depth, number) = (row.depth, PaginationHistory(row.request.notes).number)
             }
         }
         guard let shown = depth == nil ? try? WebURL(url.origin) : url else { return nil }
@@ -90,12 +90,13 @@ struct ItemSource: Sendable {
     func pageRow(readAt: Int64, _ pass: HistoryPass) -> PageRow? {
         var request = Request(url)
         if number > 1 {
-            var history = PaginationHistory([:])
+            var history = PaginationHistory(RequestNotes())
             history.number = number
-            request.meta = history.meta
+            history.write(to: &request.notes)
         }
         guard let depth, let index = pass.module.nodeIndex(NodeKey(step)),
             pass.id(of: request, step: index) == page
+                || HistoryPass.id(of: request, step: step).mixed(withNumber: number) == page
         else { return nil }
         var row = PageRow(url: url.href, step: step)
         // A page without a parent would be a seed.
@@ -125,10 +126,12 @@ struct ItemSource: Sendable {
         guard RepeatedRequest.isLasting(request), HistoryPass.mayBeConditional(request),
             request.headers.isEmpty, listsPages || Redaction.text(request.url.href) == request.url.href
         else { return false }
-        if request.meta.keys.allSatisfy({ $0 == LinkNote.key }) { return true }
-        let history = PaginationHistory(request.meta)
-        let known: [String: String] = history.meta
+        guard request.meta.isEmpty else { return false }
+        if request.notes.entries.allSatisfy({ $0.key == .link }) { return true }
+        let history = PaginationHistory(request.notes)
+        var known: RequestNotes = RequestNotes()
+        history.write(to: &known)
         return !history.countsRows && !history.usesGet && !history.isProbe
-            && request.meta.keys.allSatisfy { known[$0] != nil }
+            && request.notes.entries.allSatisfy { known[text: $0.key] != nil }
     }
 }

@@ -3,11 +3,11 @@ import MocraFastPath
 /// Stores requests in the history, and makes them ready to be sent again.
 enum RepeatedRequest {
     /// Marks a request that the history has queued. The value is its URL's hash and its due time.
-    static let metaKey = "mocra_revisit"
+    static let note: RequestNote<String> = RequestNote(.revisit)
 
-    /// The due time if the history has queued this very request. Redirects and next pages inherit `meta`.
+    /// The due time if the history has queued this very request. Redirects and next pages inherit notes.
     static func dueTime(of page: PendingRequest) -> Int64? {
-        guard page.redirectChain.isEmpty, let parts = page.request.meta[metaKey]?.split(separator: " "),
+        guard page.redirectChain.isEmpty, let parts = page.request.notes[note]?.split(separator: " "),
             parts.count == 2, UInt64(parts[0]) == page.request.url.fingerprint.low
         else { return nil }
         return Int64(parts[1])
@@ -23,7 +23,7 @@ enum RepeatedRequest {
 
     static func row(_ request: Request, depth: Int = 0, parent: WebURL? = nil) -> [UInt8] {
         var request = request
-        if request.meta[metaKey] != nil { request.meta[metaKey] = nil }
+        request.notes[note] = nil
         request.work?.source = []
         var writer = RowWriter(capacity: 256)
         FrontierRow(node: 0, identity: nil, depth: depth, priority: 0, request: request, parent: parent)
@@ -52,7 +52,7 @@ enum RepeatedRequest {
         }
         var request = row.request
         request.dontFilter = false
-        request.meta[metaKey] = "\(request.url.fingerprint.low) \(page.dueAt)"
+        request.notes[note] = "\(request.url.fingerprint.low) \(page.dueAt)"
         var parent = row.parent
         if pass.revisits == nil {
             // A page that nothing leads to any more is neither a seed nor a part of a list.
