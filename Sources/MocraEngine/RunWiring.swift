@@ -110,6 +110,7 @@ struct RunWiring: Sendable {
             LossStage(context),
             CommonEndStage(context),
             CopyStage(context),
+            RunJudge(context),
             // These three read the final verdict and all gaps, so a new feature goes above them.
             GapReportStage(context),
             try await Recrawl.open(context, options, applications),

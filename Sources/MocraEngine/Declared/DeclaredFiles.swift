@@ -106,7 +106,7 @@ struct DeclaredFiles: Sendable {
             }
             if let file = try await folder.saving.file(of: response) {
                 var output = try output(after: response.request, .success(folder.listed(file)))
-                output.fileHash = file.hash
+                output.notes[.fileHash] = file.hash
                 return output
             }
             let failure = FetchFailure(
@@ -134,7 +134,7 @@ struct DeclaredFiles: Sendable {
             throw DeclaredError(message: "the request for a file has lost its item")
         }
         var output = NodeOutput()
-        output.needsReview = false
+        output.notes[flag: .skipsReview] = true
         switch result {
         case .success(let file): if let warning = file.warning(for: request.url) { output.warn(warning) }
         case .failure(let failure): output.warn(.fileFailed(url, failure))

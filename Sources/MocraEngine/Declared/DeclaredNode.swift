@@ -100,7 +100,9 @@ struct DeclaredNode: Sendable {
 
     private func input(of page: Request) throws -> DeclaredInput {
         var input = DeclaredInput()
-        if let charset = page.notes[Self.charsetNote] { (input.charset, input.page) = (charset, page.url.href) }
+        if let charset = page.notes[Self.charsetNote] {
+            (input.charset, input.page) = (charset, page.url.href)
+        }
         guard let text = page.notes[Self.inputNote] else { return input }
         let root = try JSONDocument(text).root
         input.fields = Dictionary(zip(root.names, root.elements.map(DeclaredValue.init))) { $1 }
@@ -413,6 +415,7 @@ extension DeclaredNode {
     func erased(_ nodes: DeclaredNodes) -> ErasedNode {
         let readsContent = fields.contains(where: \.readsContent)
         var node = erased(nodes, readsContent: readsContent)
+        node.traits = .reportsSelectors
         if readsContent { node.rules = StepRules(readsPDFs: true) }
         return starts?.inputs == nil ? node : ListStep.wrap(node)
     }
@@ -425,7 +428,7 @@ extension DeclaredNode {
             page, context in
             if readsContent { await page.convertDocument() }
             var output = try self.parse(page, nodes, context)
-            output.expectsItems = expectsItems
+            output.notes[flag: .expectsItems] = expectsItems
             return output
         }
         let type = ObjectIdentifier(DeclaredNode.self)

@@ -79,7 +79,7 @@ struct DeclaredSitemap: Sendable {
     private func output(of found: NodeOutput) throws -> NodeOutput {
         var output = NodeOutput()
         for warning in found.warnings { output.warn(warning) }
-        output.announcements = found.announcements
+        output.notes[.announcements] = found.notes[.announcements]
         for listed in found.entrySlices.joined() {
             guard listed.node != SiteSitemap.key else {
                 output.follow(entry: try withHeaders(listed))

@@ -174,15 +174,10 @@ package final class CompiledModule: Sendable {
     var taskStep: Int? { binding.taskStep }
     let nodeIndices: [NodeKey: Int]
 
-    /// Validates the module.
+    /// Validates the module, whose steps then run as `wrap` returns them.
     ///
     /// Errors: the first `ModuleError` that is found.
-    convenience init<M: Module>(_ module: M) throws(ModuleError) {
-        try self.init(ModuleParts(module))
-    }
-
-    /// Errors: the first `ModuleError` that is found.
-    init(_ module: ModuleParts) throws(ModuleError) {
+    init(_ module: ModuleParts, wrappingSteps wrap: (ErasedNode) -> ErasedNode) throws(ModuleError) {
         guard Self.isName(module.name) else { throw .name(found: module.name) }
         guard module.version >= 1 else { throw .version(module: module.name, found: module.version) }
         let workflow = module.workflow
@@ -246,7 +241,7 @@ package final class CompiledModule: Sendable {
         stepIdentities = nodes.map { URLFingerprint(Array("\(module.name)/\($0.key.name)".utf8).span) }
         taskRules = module.taskRules
         binding = Binding(
-            scope: options.scope ?? .any, nodes: options.changes?.applied(to: nodes) ?? nodes,
+            scope: options.scope ?? .any, nodes: nodes.map(wrap),
             trustedOrigins: Set(options.trustedOrigins.map(\.origin)),
             pace: options.rateLimit.map { ModulePace(rate: $0) },
             places: options.maxInflight.map { ModuleLimiter($0) })

@@ -14,8 +14,7 @@ struct ErasedNode: Sendable {
     /// Set if the node's code runs in other processes.
     var external: (any ExternalNode)?
     var sitemapReader: (any SitemapReadingNode)?
-    /// Whether the step is known to build a tree of each HTML page.
-    private(set) var readsTree: Bool = false
+    var traits: StepTraits = []
     var sinks: [String]?
     var itemKey: [String]?
     /// Nil unless the step is a join.
@@ -53,7 +52,7 @@ struct ErasedNode: Sendable {
             try await node.generate(try Self.input(input, of: N.self), context)
         }
         if let node = node as? any SitemapReadingNode, node.readsSitemaps { sitemapReader = node }
-        if let page = node as? SitePage { readsTree = page.readsTree }
+        traits = (node as? any BuiltInNode)?.traits ?? []
         if let node = node as? any StreamingNode {
             stream = Self.stream(node)
             external = node as? any ExternalNode

@@ -40,12 +40,8 @@ public struct ParseContext: Sendable {
     var isInScope = true
     /// Whether the step's requests will be fetched, which they are not in a replay or a test of one page.
     var isCrawling = false
-    /// Whether the page gets its item despite `noindex`.
-    var keepsNoindex: Bool = false
-    /// Set if the run drops copies of canonical pages.
-    var copyJudge: (any CopyJudge)?
-    /// How a recrawl read the page at an earlier visit.
-    var lastReading: PageReading?
+    /// What the stages before the step have noted about the page.
+    var notes: Notes = Notes()
     /// Empty for a run without an account.
     var account = ""
 

@@ -22,8 +22,8 @@ public struct NodeOutput: Sendable {
     private(set) var listedRequests: [Request] = []
     /// Links of the page that are followed. Only those that prove new ever become requests.
     private(set) var links: PageLinks?
-    /// Set if `links` get notes when they become requests.
-    private(set) var linkNotes: LinkNotes?
+    /// Set if `links` get annotations when they become requests.
+    private(set) var annotator: LinkAnnotator?
     /// The later entries of a large sitemap, which follow `listedRequests`.
     var moreEntries: MoreEntries?
     private(set) var dispatches: [Dispatch] = []
@@ -31,36 +31,12 @@ public struct NodeOutput: Sendable {
     package private(set) var warnings: [CrawlWarning] = []
     private(set) var isFinished = false
     private(set) var stopsRun = false
-    /// Whether it continues a search that the session seems to hold, and that did not run alone. A concurrent
-    /// search may have replaced it.
-    var continuesSharedSearch = false
     /// The exception that cut this output short, if any.
     package var failure: CallbackFailure?
-    /// False for a response that is no page of the crawl, so that nothing about it is worth a warning.
-    var needsReview = true
-    /// Whether a seed has a type in which its step looks for no links, and was not saved either.
-    var isUnreadType: Bool = false
-    /// Whether the step's module declares items, so that a run without any has missed its purpose.
-    var expectsItems: Bool = false
-    /// The `sha256` of the file that the step has saved, and the `content_hash` of its item.
-    var fileHash: ContentHash?
-    var contentHash: ContentHash?
     /// The step whose sinks take the items, if that is not the step that read this response.
     var itemStep: NodeKey?
-    /// Set once the step of a module that tracks changes has parsed the page.
-    var validators: Validators?
-    /// Set with `validators`, unless the step has set it. Its digest counts as a part of each item.
-    var reading: PageReading?
-    /// The new text of the page's existing file. A recrawl writes it unless it withholds the page.
-    var replacement: MarkdownFile?
-    /// Set in a site crawl that drops copies, for a page with substantial text.
-    var document: DocumentText?
-    /// Set if the page's item must wait for its canonical page.
-    var heldCopy: HeldCopy?
-    /// Set if the page says under which name its site lists its changes.
-    var subject: SourceSubject?
-    /// The `lastmod` times of a sitemap or feed.
-    var announcements: [(url: WebURL, lastModified: WallClockInstant)] = []
+    /// What the step and the output stages tell later stages.
+    var notes: Notes = Notes()
 
     /// Creates an empty output.
     public init() {}
@@ -73,7 +49,7 @@ public struct NodeOutput: Sendable {
 
     private var linkRequests: [Request] {
         var requests: [Request] = links?.map { Request(link: $0.url) } ?? []
-        linkNotes?.attach(to: &requests)
+        annotator?.attach(to: &requests)
         return requests
     }
 
@@ -88,7 +64,8 @@ public struct NodeOutput: Sendable {
     var dispatchesAlone: NodeOutput {
         var output = NodeOutput()
         output.dispatches = dispatches
-        (output.isFinished, output.continuesSharedSearch) = (isFinished, continuesSharedSearch)
+        output.isFinished = isFinished
+        output.notes = notes.ofDispatches
         return output
     }
 
@@ -189,13 +166,12 @@ public struct NodeOutput: Sendable {
         guard links != nil else { return }
         listedRequests += linkRequests
         links = nil
-        linkNotes = nil
+        annotator = nil
     }
 
-    /// Gives the page's links these notes.
-    mutating func note(with notes: LinkNotes) {
-        notes.attach(to: &listedRequests)
-        linkNotes = notes
+    mutating func annotateLinks(with annotator: LinkAnnotator) {
+        annotator.attach(to: &listedRequests)
+        self.annotator = annotator
     }
 
     /// Counts links or items that the module skips on purpose, for the summary. It does not refuse any URL.

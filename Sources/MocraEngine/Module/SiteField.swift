@@ -100,7 +100,7 @@ extension [SiteField] {
 }
 
 extension SitePage {
-    var readsTree: Bool { Self.readsTree(fields: fields, features: features) }
+    var traits: StepTraits { Self.readsTree(fields: fields, features: features) ? .readsTree : [] }
 
     static func readsTree(fields: [SiteField], features: SiteFeatures?) -> Bool {
         features?.content != nil || fields.contains(where: \.readsMarkup)

@@ -120,14 +120,14 @@ extension SiteModule: SeededModule {
         rules.streamedSeeds = streamedSeeds
         rules.domainRanks = ranks
         rules.unreadableSeeds = unreadableSeeds
-        rules.duplicates = features?.content?.duplicates.map(DuplicateIndex.init)
+        rules.notes[.duplicates] = features?.content?.duplicates.map(DuplicateIndex.init)
         if usesSitemaps { rules.requestsVariant = Self.sitemapsVariant }
         return rules
     }
 }
 
 /// The step that parses pages. The sitemap steps are in SiteSitemaps.swift.
-struct SitePage: Node, SitemapReadingNode {
+struct SitePage: Node, BuiltInNode, SitemapReadingNode {
     static let key: NodeKey = "page"
     /// Marks a page whose links are not followed.
     private static let leafNote: RequestNote<Bool> = RequestNote(.feedEntry)
@@ -156,20 +156,23 @@ struct SitePage: Node, SitemapReadingNode {
         }
         if usesSitemaps, let listed = readSitemap(response, &output) { return listed }
         let isIndexable =
-            keepsNoindex || context.keepsNoindex || !response.robots.forbidsIndexing(at: response.fetchedAt)
+            keepsNoindex || context.notes[flag: .keepsNoindex]
+            || !response.robots.forbidsIndexing(at: response.fetchedAt)
         var added: SiteFeatures.Fields?
-        if isIndexable, let judge = context.copyJudge, try isDroppedCopy(response, judge, &output) {
+        if isIndexable, let judge = context.notes[.copyJudge], try isDroppedCopy(response, judge, &output) {
             output.skip(for: .dropped)
         } else {
             added = try await features?.fields(
-                of: response, isIndexable: isIndexable, lastReading: context.lastReading, &output)
+                of: response, isIndexable: isIndexable, lastReading: context.notes[.lastReading], &output)
             addItem(of: response, context, isIndexable: isIndexable, added, to: &output)
         }
         // Assets come first, so that one which is also a link is not refused for its host or depth.
         try await features?.followReferences(of: response, &output)
-        output.isUnreadType = response.parent == nil && !response.isHTML && added?.file == nil
+        output.notes[flag: .isUnreadType] = response.parent == nil && !response.isHTML && added?.file == nil
         if response.parent == nil, !usesSitemaps { followEntries(of: response, &output) }
-        guard seedEntries != .endingAtFeedEntries || response.request.notes[Self.leafNote] == nil else { return output }
+        guard seedEntries != .endingAtFeedEntries || response.request.notes[Self.leafNote] == nil else {
+            return output
+        }
         if response.parent != nil { followFeed(response, &output) }
         followLinks(of: response, &output)
         return output
@@ -183,7 +186,7 @@ struct SitePage: Node, SitemapReadingNode {
         guard response.isHTML, let text = DocumentText(response, fields: found(in: response).fields) else {
             return false
         }
-        output.document = text
+        output.notes[.document] = text
         // A saved file needs its item.
         guard let canonical = response.links(rel: "canonical").first?.url.canonicalized(),
             canonical != response.url,
@@ -196,7 +199,7 @@ struct SitePage: Node, SitemapReadingNode {
         } catch {
             throw .index(error)
         }
-        if fate == .hold { output.heldCopy = copy }
+        if fate == .hold { output.notes[.heldCopy] = copy }
         return fate == .drop
     }
 
@@ -310,8 +313,8 @@ struct SitePage: Node, SitemapReadingNode {
         let file: SavedFile? = response.savedCopy ?? response.download.savedFile
         let added = file.map { SiteFeatures.Fields(file: $0) }
         var output = NodeOutput.items([SiteItem(response, title: response.title, features: added)])
-        output.needsReview = false
-        output.fileHash = file?.hash
+        output.notes[flag: .skipsReview] = true
+        output.notes[.fileHash] = file?.hash
         if let warning = file?.warning(for: response.url) { output.warn(warning) }
         guard response.parent == nil else { return output }
         output.warn(
@@ -358,7 +361,7 @@ struct SitePage: Node, SitemapReadingNode {
                 response, title: response.title, links: response.scan.links.count, location: location,
                 fields: facts)
         ])
-        output.needsReview = location == nil
+        output.notes[flag: .skipsReview] = location != nil
         return output
     }
 

@@ -4,8 +4,9 @@ import MocraFastPath
 ///
 /// The request is stored like any other, but is fetched only if the frontier has not read the file, as when
 /// robots.txt is ignored. The step emits no item.
-struct SiteRobots: Node {
+struct SiteRobots: Node, BuiltInNode {
     static let key: NodeKey = "robots"
+    let traits: StepTraits = .readsRobots
     /// Marks the request for an origin whose seed URL looks like a sitemap, so that none has to be guessed.
     private static let seededNote: RequestNote<Bool> = RequestNote(.sitemapSeeded)
 
@@ -94,13 +95,16 @@ struct SiteSitemap: Node {
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         let sitemap = Self.read(response, saving: saving, relations: relations)
         guard !sitemap.listsAnything, response.isHTML else { return sitemap.output }
-        var output = response.request.notes[Self.guessNote] == nil ? sitemap.output : Self.missing(response.url)
+        var output =
+            response.request.notes[Self.guessNote] == nil ? sitemap.output : Self.missing(response.url)
         output.follow(contentsOf: Self.displacedPage(response))
         return output
     }
 
     func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
-        if response.request.notes[Self.guessNote] != nil, [404, 410].contains(response.status) { return NodeOutput() }
+        if response.request.notes[Self.guessNote] != nil, [404, 410].contains(response.status) {
+            return NodeOutput()
+        }
         return .items([SiteItem(response, title: nil, location: response.redirectTarget?.href)])
     }
 
@@ -326,6 +330,7 @@ struct SiteSitemap: Node {
         var output = NodeOutput()
         let (url, base) = (response.url, response.request.sentURL)
         let now = response.fetchedAt
+        var announcements: [Announcement] = []
         func addPage(_ url: WebURL) {
             page.url = url
             if requests.count < MoreEntries.sliceCount { requests.append(page) } else { more.append(page) }
@@ -342,7 +347,7 @@ struct SiteSitemap: Node {
             case .page:
                 page.priority = SitemapPriority.request(entry, now: now)
                 if let time = entry.lastModified, requests.count < MoreEntries.sliceCount {
-                    output.announcements.append((target.foldingSpelling, time))
+                    announcements.append((target.foldingSpelling, time))
                 }
                 addPage(target)
                 translations.new(of: entry, at: target, in: base).forEach(addPage)
@@ -360,6 +365,7 @@ struct SiteSitemap: Node {
             !requests.isEmpty || report?.format != .unknown && (report?.format != .text || unusable == 0)
         output.emit(SiteItem(response, title: nil, links: requests.count + more.count, failure: failure))
         if more.count > 0 { output.moreEntries = more }
+        output.notes[.announcements] = announcements
         // Files come first, so that one which is also an entry is not refused for its host.
         output.follow(contentsOf: files + requests)
         output.skip(tooDeep, for: .depth)

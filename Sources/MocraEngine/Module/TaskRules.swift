@@ -22,8 +22,8 @@ struct TaskRules: Sendable {
     var unreadableSeeds: UnreadableSeeds?
     /// Names what `requests` makes of a seed. A resumed run streams its seeds again if this has changed.
     var requestsVariant = "pages"
-    /// Set if the module drops pages whose content another page has.
-    var duplicates: DuplicateIndex?
+    /// What the module shares with the stages.
+    var notes: Notes = Notes()
     /// A step's input from JSON. Nil: the step's `Input` decodes it.
     var input: (@Sendable (JSONNode, NodeKey) throws -> any Codable & Sendable)?
 }

@@ -27,7 +27,9 @@ import Testing
     func releasedHistory(number: Int) throws {
         let released = HistoryKeys.ID(host: plain.host, hash: plain.hash.mixed(with: HistoryKeys.hash("3")))
         var batch = StoreBatch()
-        batch.put(.meta, keys.row(.page, released), PageRow(url: "http://a.test/day/4", step: "page").bytes)
+        batch.put(
+            HistoryKeys.table, keys.row(.page, released),
+            PageRow(url: "http://a.test/day/4", step: "page").bytes)
         try store.write(batch, durably: false)
         #expect(try id(atNumber: number) == released)
     }

@@ -104,7 +104,7 @@ import Testing
                 on: Response(try FixturePage(request.url.href, html: "<p>"), request), to: &output, module: 0,
                 node: 0)
             #expect(output.requests[0].has(.holdsSession) == row.continues, "\(row)")
-            #expect(output.continuesSharedSearch == row.repeats, "\(row)")
+            #expect(output.notes[flag: .continuesSharedSearch] == row.repeats, "\(row)")
         }
     }
 }

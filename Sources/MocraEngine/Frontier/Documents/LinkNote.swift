@@ -6,7 +6,7 @@ import MocraFastPath
 /// ```
 /// kind | tier | flags | source | profile | base | text, separated by tabs
 /// ```
-struct LinkNote: Sendable {
+struct LinkNote: LinkAnnotation {
     enum Kind: Int, Sendable {
         case link
         /// A profile knows it as a view of a document.
@@ -20,7 +20,7 @@ struct LinkNote: Sendable {
     /// How far the URL has been put back. Each tier follows all URLs of the earlier ones.
     enum Tier: Int, Sendable {
         case new, unnamed, suspect
-        /// Its pattern is closed, and it may be fetched as a sample.
+        /// All samples of its pattern were `noindex` and `nofollow`. It may be fetched as a further sample.
         case audit
         /// It is left out, unless the samples or the sitemaps have shown that it is needed.
         case last

@@ -238,3 +238,10 @@ extension PageReading {
         }
     }
 }
+
+extension Note<PageReading> {
+    /// Set with `validators`, unless the step has set it. Its digest counts as a part of each item.
+    static let reading: Note = Note()
+    /// How a recrawl read the page at an earlier visit.
+    static let lastReading: Note = Note()
+}

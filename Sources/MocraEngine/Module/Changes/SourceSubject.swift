@@ -15,3 +15,8 @@ struct SourceSubject: Sendable {
     /// Whether it lists other entries, and so changes without being named.
     var isList: Bool = false
 }
+
+extension Note<SourceSubject> {
+    /// Set if the page says under which name its site lists its changes.
+    static let subject: Note = Note()
+}

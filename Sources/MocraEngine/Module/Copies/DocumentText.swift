@@ -104,3 +104,8 @@ struct DocumentText: Sendable {
         for block in blocks { writer.sortable(block) }
     }
 }
+
+extension Note<DocumentText> {
+    /// Set in a site crawl that drops copies, for a page with substantial text.
+    static let document: Note = Note()
+}

@@ -68,3 +68,13 @@ extension HeldCopy {
         writer.file(file)
     }
 }
+
+extension Note<any CopyJudge> {
+    /// Set if the run drops copies of canonical pages.
+    static let copyJudge: Note = Note()
+}
+
+extension Note<HeldCopy> {
+    /// Set if the page's item must wait for its canonical page.
+    static let heldCopy: Note = Note()
+}

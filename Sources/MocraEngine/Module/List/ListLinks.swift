@@ -46,7 +46,7 @@ struct ListLinks: Node {
 
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         var output = NodeOutput()
-        output.needsReview = false
+        output.notes[flag: .skipsReview] = true
         try await recorder.recordResult(of: response, context)
         if !response.isHTML { try await features.followReferences(of: response, &output) }
         return output

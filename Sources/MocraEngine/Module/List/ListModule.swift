@@ -105,9 +105,10 @@ private struct ListPage: Node {
             response.scanWithoutLinks()
         }
         let isIndexable =
-            keepsNoindex || context.keepsNoindex || !response.robots.forbidsIndexing(at: response.fetchedAt)
+            keepsNoindex || context.notes[flag: .keepsNoindex]
+            || !response.robots.forbidsIndexing(at: response.fetchedAt)
         found.features = try await features?.fields(
-            of: response, isIndexable: isIndexable, lastReading: context.lastReading, &output)
+            of: response, isIndexable: isIndexable, lastReading: context.notes[.lastReading], &output)
         if isIndexable || found.features?.file != nil {
             extract(from: response, into: &found, context, &output)
             if let saving = features?.saving, found.features?.file == nil {

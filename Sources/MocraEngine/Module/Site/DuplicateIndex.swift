@@ -119,3 +119,8 @@ struct DuplicateIndex: Sendable {
     private static func owner(_ url: WebURL) -> [UInt8] { Array(url.fingerprint.description.utf8) }
     static func key(_ kind: String, _ name: [UInt8]) -> [UInt8] { Array("\(kind)/".utf8) + name }
 }
+
+extension Note<DuplicateIndex> {
+    /// Set if the module drops pages whose content another page has.
+    static let duplicates: Note = Note()
+}

@@ -81,7 +81,7 @@ struct MarkdownFile: Sendable {
     /// Writes the file unless the page has one already. If that one differs, the output gets its replacement.
     func writeIfNew(_ output: inout NodeOutput) async throws(SinkError) -> SavedFile {
         guard let existing = try await writer.existingFile(for: text) else { return try await write() }
-        if !existing.isSame { output.replacement = self }
+        if !existing.isSame { output.notes[.replacement] = self }
         return existing.file
     }
 
@@ -107,4 +107,9 @@ extension MarkdownFile {
         guard let url = try? WebURL(href) else { return nil }
         self.init(directory: directory, url: url, text: text)
     }
+}
+
+extension Note<MarkdownFile> {
+    /// The new text of the page's existing file. A recrawl writes it unless it withholds the page.
+    static let replacement: Note = Note()
 }

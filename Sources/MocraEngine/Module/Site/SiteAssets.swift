@@ -72,7 +72,7 @@ struct SiteAsset: Node {
 
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         var output = NodeOutput()
-        output.needsReview = !response.isHTML
+        output.notes[flag: .skipsReview] = response.isHTML
         try await features.links?.recordResult(of: response, context)
         if response.isHTML, context.isInScope, response.download.savedFile == nil {
             // The URL now counts as seen, so no link would bring it to the page step.

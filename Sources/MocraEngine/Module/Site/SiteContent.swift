@@ -60,16 +60,16 @@ package struct SiteContent: Sendable {
         guard !fields.content.body.isEmpty else { return fields }
         let hash = fields.content.hash
         fields.hash = hash
-        output.heldCopy?.contentHash = hash
-        if let duplicates, output.heldCopy == nil {
+        output.notes[.heldCopy]?.contentHash = hash
+        if let duplicates, output.notes[.heldCopy] == nil {
             let index = DuplicateIndex(index: duplicates)
             fields.isDuplicate = try await !index.claim(hash, for: response.url, tracksChanges: tracksChanges)
         }
         guard let markdownDirectory, !fields.isDuplicate else { return fields }
         let text = fields.content.withFrontMatter(url: response.url, title: response.title)
         let markdown = MarkdownFile(directory: markdownDirectory, url: response.url, text: Array(text.utf8))
-        guard output.heldCopy == nil else {
-            output.heldCopy?.file = markdown
+        guard output.notes[.heldCopy] == nil else {
+            output.notes[.heldCopy]?.file = markdown
             fields.markdownPath = MarkdownFile.usualPath(of: response.url)
             return fields
         }

@@ -63,15 +63,15 @@ package final class SiteFeatures: Sendable {
         } else {
             try await noteLoss(of: response.url)
         }
-        output.fileHash = fields.file?.hash
-        output.contentHash = fields.content?.hash
+        output.notes[.fileHash] = fields.file?.hash
+        output.notes[.contentHash] = fields.content?.hash
         fields.language = languages.map { response.language(by: $0) }
         if let comparison, fields.file == nil {
             let converted = fields.content?.failure == nil ? fields.content?.content.body : nil
-            output.reading = PageReading(
+            output.notes[.reading] = PageReading(
                 response, content: converted, isWholePage: content?.extent == .wholePage, comparison,
                 last: lastReading)
-            if fields.content?.failure != nil { output.reading?.problem = .unreadable }
+            if fields.content?.failure != nil { output.notes[.reading]?.problem = .unreadable }
         }
         return fields
     }

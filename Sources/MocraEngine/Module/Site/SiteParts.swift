@@ -1,30 +1,5 @@
 package import MocraFastPath
 
-/// Callbacks about redirects and retries, for a step that delivers whole pages. For such a step, a page that
-/// only refreshes to another is a redirect, and goes to `handleStatus`.
-package struct PageHooks: Sendable {
-    /// Whether the redirect of a page other than a seed may lead to this URL.
-    let accepts: @Sendable (WebURL) -> Bool
-    /// Called when a page or robots.txt gets a status that makes the run wait and retry.
-    let refused: @Sendable (WebURL, _ status: Int, _ retryAfterMs: Int?) -> Void
-
-    package init(
-        accepts: @escaping @Sendable (WebURL) -> Bool,
-        refused: @escaping @Sendable (WebURL, Int, Int?) -> Void
-    ) {
-        (self.accepts, self.refused) = (accepts, refused)
-    }
-}
-
-/// A step for pages that may get a sitemap instead, such as a seed. The URLs of a sitemap are followed even
-/// if a usage preference keeps it from `parse`.
-package protocol SitemapReadingNode: Sendable {
-    var readsSitemaps: Bool { get }
-
-    /// The requests for what a sitemap lists. It reads nothing of any other page.
-    func sitemapOutput(of response: borrowing Response) -> NodeOutput
-}
-
 /// The parts of a site crawl, for a module that parses the pages itself.
 package enum SiteParts {
     /// The key that the step for the pages must have.

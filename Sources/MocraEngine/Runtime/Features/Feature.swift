@@ -19,6 +19,8 @@ protocol Feature: AnyObject, Sendable {
     /// Called once the sinks have all items of the run.
     func itemsDelivered(wasInterrupted: Bool) async
     func report(to progress: inout RunProgress)
+    /// Adds what follows from the whole summary of a run that has ended.
+    func judge(_ summary: inout RunSummary)
 }
 
 extension Feature {
@@ -29,4 +31,5 @@ extension Feature {
     func deliver() async throws(EngineError) {}
     func itemsDelivered(wasInterrupted: Bool) async {}
     func report(to progress: inout RunProgress) {}
+    func judge(_ summary: inout RunSummary) {}
 }

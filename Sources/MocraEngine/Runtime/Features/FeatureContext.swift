@@ -37,8 +37,6 @@ final class FeatureContext: Sendable {
     /// False for a shard that only delivers its items.
     var startsWork: Bool { context.lifeCycle.startsWork }
 
-    func wantsDocuments(module: Int) -> Bool { context.wantsDocuments(module: module) }
-
     func hasStep(where isMatch: (StepRules) -> Bool) -> Bool {
         modules.contains { $0.nodes.contains { $0.rules.map(isMatch) == true } }
     }
@@ -46,12 +44,6 @@ final class FeatureContext: Sendable {
     /// Whether a module's hosts and the operator's URL patterns include the URL.
     func isInScope(_ url: WebURL, module: Int, isSeed: Bool) -> Bool {
         context.isInScope(url, module: module, isSeed: isSeed)
-    }
-
-    /// Whether a module is a site crawl that writes no item for a copy of a canonical page.
-    func dropsCopies(module: Int) -> Bool {
-        wantsDocuments(module: module)
-            || modules[module].isSiteCrawl && modules[module].taskRules.duplicates != nil
     }
 
     /// What `CommitEffects.items` needs for the items of a page of a site crawl.
@@ -113,8 +105,8 @@ final class FeatureContext: Sendable {
     /// Ends a module's streak of errors.
     func succeeded(module: Int) { context.errorWatch.succeeded(module: module) }
 
-    /// Orders the requests that have no priority of their own. Call it while the feature is created.
-    func setDefaultPriority(_ priority: @escaping @Sendable (PendingRequest) -> Int) {
-        context.defaultPriority.callback = priority
+    /// Call it while the feature is created.
+    func changeLinkOrdering(_ change: (inout LinkOrdering) -> Void) {
+        context.linkOrdering.withLock { change(&$0) }
     }
 }

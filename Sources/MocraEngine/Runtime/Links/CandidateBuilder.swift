@@ -1,4 +1,5 @@
 import MocraFastPath
+import Synchronization
 
 /// Turns a module's requests and links into frontier candidates: canonical, with step, scope and priority,
 /// and without known duplicates.
@@ -19,10 +20,8 @@ final class CandidateBuilder: Sendable {
     private let politeness: RunPoliteness
     private let filteredLane: Int?
     private let laneCount: Int
-    private let defaultPriority: (@Sendable (PendingRequest) -> Int)?
+    private let ordering: LinkOrdering
     private let keepsBytes: Bool
-    private let ranksLinks: Bool
-    private let wantsDocuments: Bool
 
     /// - Parameter filteredLane: The lane whose hosts the seen filter knows. Nil if it knows all hosts, as
     ///   that of a store does.
@@ -33,10 +32,8 @@ final class CandidateBuilder: Sendable {
         politeness = context.politeness
         self.filteredLane = filteredLane
         laneCount = context.limits.laneCount
-        defaultPriority = context.defaultPriority.callback
+        ordering = context.linkOrdering.withLock { $0 }
         keepsBytes = LinkShortcuts(context).arePossible
-        ranksLinks = context.plan.configuration.frontier.ranksLinks
-        wantsDocuments = context.plan.configuration.frontier.wantsDocuments
     }
 
     /// The candidates for a page's requests and links.
@@ -47,7 +44,7 @@ final class CandidateBuilder: Sendable {
         let source = RequestSource(page)
         var result = candidates(output.listedRequests, from: source, lineages, outside: outside, seen: &seen)
         guard let links = output.links else { return result }
-        add(links, output.linkNotes, from: source, to: &result, &seen)
+        add(links, output.annotator, from: source, to: &result, &seen)
         sortByPriority(&result)
         return result
     }
@@ -90,7 +87,7 @@ final class CandidateBuilder: Sendable {
 
     /// Hosts take turns in the order of their arrival.
     private func sortByPriority(_ result: inout FoundRequests) {
-        if defaultPriority != nil { result.found.sort { $0.priority > $1.priority } }
+        if ordering.defaultPriority != nil { result.found.sort { $0.priority > $1.priority } }
     }
 
     /// The candidate for a request that is not canonicalized further, such as a redirect target.
@@ -118,7 +115,8 @@ final class CandidateBuilder: Sendable {
     /// Adds a page's links to `result`. Most links are duplicates, so plain references are judged and
     /// deduplicated without being parsed.
     private func add(
-        _ links: PageLinks, _ notes: LinkNotes?, from source: RequestSource, to result: inout FoundRequests,
+        _ links: PageLinks, _ notes: LinkAnnotator?, from source: RequestSource,
+        to result: inout FoundRequests,
         _ seen: inout some SeenFilter
     ) {
         let role = modules[source.module].linkRole(step: source.node, isFromPage: true)
@@ -129,7 +127,7 @@ final class CandidateBuilder: Sendable {
         let (seeds, patterns) = (modules[source.module].scope.seedIndex, result.patterns)
         let (urls, ends) = rules.keepsPlainLinks(of: links.base) ? links.plainURLs() : ([], [])
         var completion: PlainLinks.Completion?
-        if let notes { completion = { self.attach(notes.note(for: links[$1].url), to: &$0) } }
+        if let notes { completion = { self.attach(notes.annotation(for: links[$1].url), to: &$0) } }
         var allowed = PlainGroup()
         var excluded = PlainGroup()
         var end: UInt32 = 0
@@ -157,8 +155,7 @@ final class CandidateBuilder: Sendable {
             let verdict = rules.verdict(on: url, after: host, patterns)
             result.tally.add(verdict, by: patterns, on: url)
             let isGrouped = staysBytes && (verdict.refusal == host.refusal || verdict.refusal == .filter)
-            // The store would queue a left-out URL again for each link to it, so the lane drops those links.
-            if !isGrouped || wantsDocuments, isBaseFiltered,
+            if !isGrouped || ordering.leavesURLsOut, isBaseFiltered,
                 seen.recordOrDrop(identity, depth: source.depth, isRefused: verdict.refusal != nil)
             {
                 result.known += 1
@@ -187,11 +184,14 @@ final class CandidateBuilder: Sendable {
     }
 
     /// Gives a link's candidate its note, and the priority that follows from it.
-    private func attach(_ note: LinkNote?, to candidate: inout FrontierCandidate<PendingRequest>) {
+    private func attach(_ note: (any LinkAnnotation)?, to candidate: inout FrontierCandidate<PendingRequest>)
+    {
         // A link to a streamed seed has become that seed.
         guard let note, candidate.payload.parent != nil else { return }
         note.attach(to: &candidate.payload.request)
-        guard ranksLinks, candidate.priority == modules[candidate.payload.moduleIndex].priority else {
+        guard ordering.annotatedPriority != nil,
+            candidate.priority == modules[candidate.payload.moduleIndex].priority
+        else {
             return
         }
         candidate.priority = Self.saturatingSum(note.priority(of: candidate.url), candidate.priority)
@@ -274,7 +274,7 @@ final class CandidateBuilder: Sendable {
     private func isLink(_ request: Request, node: Int, from source: RequestSource) -> Bool {
         source.parent != nil && source.input == nil && request.work == nil && request.method == "GET"
             && !request.dontFilter && modules[source.module].hasOrdinaryLinks(step: node)
-            && request.node != SiteRobots.key
+            && !modules[source.module].nodes[node].traits.contains(.readsRobots)
     }
 
     private func identity(of pending: PendingRequest) -> URLFingerprint? {
@@ -314,9 +314,11 @@ final class CandidateBuilder: Sendable {
         var pending = pending
         if !urlRules.hasCurrentRows { pending.request.spelling = nil }
         var priority = pending.request.priority
-        if let defaultPriority, priority == 0, !pending.isRedirect { priority = defaultPriority(pending) }
-        if ranksLinks, priority == 0, !pending.isRedirect, let note = LinkNote(pending.request) {
-            priority = note.priority(of: pending.request.url)
+        if priority == 0, !pending.isRedirect {
+            priority = ordering.defaultPriority?(pending) ?? 0
+            if priority == 0, !pending.request.isPlain {
+                priority = ordering.annotatedPriority?(pending.request) ?? 0
+            }
         }
         var candidate = FrontierCandidate(
             url: pending.request.url, identity: identity, depth: depth,

@@ -1,4 +1,5 @@
 import MocraFastPath
+import Synchronization
 
 /// Decides which links may skip the work of a full request. Everything that turns a shortcut off is here.
 ///
@@ -11,7 +12,9 @@ struct LinkShortcuts: Sendable {
     init(_ context: RunContext) { self.context = context }
 
     /// Both need a store to deduplicate their links, and priorities need a parsed URL.
-    var arePossible: Bool { context.durable != nil && context.defaultPriority.callback == nil }
+    var arePossible: Bool {
+        context.durable != nil && context.linkOrdering.withLock { $0.defaultPriority == nil }
+    }
 
     /// Whether a page's links to other hosts may wait.
     func letsLinksWait(of page: Attempt, _ frontier: FrontierStore) -> Bool {

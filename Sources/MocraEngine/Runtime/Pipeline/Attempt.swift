@@ -13,6 +13,8 @@ final class Attempt: @unchecked Sendable {
     /// The rules of the page's step.
     let rules: StepRules?
     let services: StageServices
+    /// What features know about the page. Its step gets a copy, as `ParseContext.notes`.
+    var notes: Notes = Notes()
 
     // MARK: Request
 
@@ -23,8 +25,6 @@ final class Attempt: @unchecked Sendable {
     /// The request as it was sent. Nil before the fetch.
     var sent: FetchRequest?
     var startedAt: LoopInstant
-    /// Whether the session in which it is sent has been replaced since.
-    var isSessionReplaced: (() -> Bool)?
 
     // MARK: Response
 
@@ -32,19 +32,6 @@ final class Attempt: @unchecked Sendable {
     var record: FetchRecord = FetchRecord(at: WallClockInstant(milliseconds: 0))
     /// What the retry policy makes of the response. Stages of the decision phase may change it.
     var decision: ResponseClassifier.Step = .parse
-    /// Whether the step reads more than the server's response, so that a 304 says nothing about its output.
-    var isBodyReplaced: Bool = false
-    /// Set if the site has sent another page in place of the requested one.
-    var standIn: StandIn?
-    /// Whether it gets its item despite `noindex`, and whether it is a seed that has this directive.
-    var keepsNoindex: Bool = false
-    var isNoindexSeed: Bool = false
-    /// As `ParseContext.copyJudge`.
-    var copyJudge: (any CopyJudge)?
-    /// As `ParseContext.lastReading`.
-    var lastReading: PageReading?
-    /// Set if a shortcut may have caused the response.
-    var symptom: ShortcutMachine.Symptom?
 
     // MARK: Result
 

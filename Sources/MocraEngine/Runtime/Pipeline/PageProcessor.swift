@@ -70,10 +70,9 @@ final class PageProcessor {
         if let verdict = responses.apply(to: &response, attempt) { return verdict }
         switch attempt.decision {
         case .parse:
-            // `frontier.documents` reads a page's text and the texts of its links from the tree.
             response.expectsTree =
-                context.modules[attempt.module].nodes[attempt.page.nodeIndex].readsTree
-                || context.wantsDocuments(module: attempt.module)
+                context.modules[attempt.module].nodes[attempt.page.nodeIndex].traits.contains(.readsTree)
+                || pipeline.modulesWithTrees.contains(attempt.module)
             if let verdict = await pipeline.run(pipeline.document, &response, attempt) { return verdict }
             // A stage may find that the document itself redirects.
             guard case .redirect = attempt.decision else { break }

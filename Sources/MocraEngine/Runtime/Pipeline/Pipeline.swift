@@ -27,6 +27,8 @@ final class Pipeline {
     var verdict: [any VerdictStage] = []
     /// Responses that skip the decision phase: robots.txt, subrequests and intercepted pages.
     var sideResponse: [any SideResponseStage] = []
+    /// The modules whose HTML pages a stage reads as a tree, so that they are parsed only once.
+    var modulesWithTrees: [Int] = []
 
     init(_ features: [any Feature]) {
         for feature in features { feature.addStages(to: self) }

@@ -71,9 +71,7 @@ final class StepRunner {
     @inline(never)
     private func stepCall(_ attempt: Attempt) -> StepCall {
         var place = leases.parseContext(attempt.id, at: attempt.record.at, fetchMs: attempt.record.fetchMs)
-        place.keepsNoindex = attempt.keepsNoindex
-        place.copyJudge = attempt.copyJudge
-        place.lastReading = attempt.lastReading
+        place.notes = attempt.notes
         return StepCall(
             module: attempt.module, node: attempt.page.nodeIndex, parses: attempt.decision == .parse, place,
             context.modules, pipeline.output)

@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// Answers a request of `SiteRobots` from the robots.txt that the frontier has read, without a second fetch.
+/// Answers a step that `readsRobots` from the robots.txt that the frontier has read, without a second fetch.
 ///
 /// Isolation: the lane that owns it.
 final class KnownSitemaps {
@@ -23,7 +23,7 @@ final class KnownSitemaps {
         let entry = queue.frontier.entry(id)
         let page = entry.payload
         let module = context.modules[page.moduleIndex]
-        guard module.nodes[page.nodeIndex].type == ObjectIdentifier(SiteRobots.self), entry.starts == 1,
+        guard module.nodes[page.nodeIndex].traits.contains(.readsRobots), entry.starts == 1,
             page.redirectChain.isEmpty
         else { return nil }
         switch queue.frontier.robots(of: entry.url, at: .now()) {

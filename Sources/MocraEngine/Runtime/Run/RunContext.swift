@@ -1,4 +1,5 @@
 import MocraFastPath
+import Synchronization
 
 /// The parts of a run that all its lanes use. Whatever changes in them is thread-safe.
 final class RunContext: Sendable {
@@ -19,8 +20,7 @@ final class RunContext: Sendable {
     let budgets: RunBudgets
     let limits: RunLimits
     let politeness: RunPoliteness
-    /// Orders the requests that have no priority of their own. A feature sets it before the lanes exist.
-    let defaultPriority: CallbackSlot<@Sendable (PendingRequest) -> Int> = CallbackSlot()
+    let linkOrdering: Mutex<LinkOrdering> = Mutex(LinkOrdering())
     /// Nil without a shared runtime.
     let queueMemory: MemoryBudget?
 
@@ -119,11 +119,6 @@ final class RunContext: Sendable {
         let client = RobotsCache.Client(cache: cache, scope: scope)
         options.lifeCycle.inheritedRobots?.add(to: client)
         return client
-    }
-
-    /// Whether a module is a site crawl under `frontier.documents`.
-    func wantsDocuments(module: Int) -> Bool {
-        plan.configuration.frontier.wantsDocuments && modules[module].isSiteCrawl
     }
 
     /// Whether a module's hosts and the operator's URL patterns include the URL.

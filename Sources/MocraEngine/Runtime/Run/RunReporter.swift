@@ -93,12 +93,7 @@ struct RunReporter: Sendable {
                     progress.seedsUnread, outcome: summary.outcome,
                     directory: context.durable == nil ? nil : context.plan.configuration.node.dataDirectory))
         }
-        // The coordinator checks the sum of a run's shards.
-        if !(context.lifeCycle is ShardLifeCycle), !context.plan.isStanding {
-            let verdict = RunVerdict(summary)
-            summary.progress.counters.warnings.add(contentsOf: verdict.warnings)
-            summary.progress.notices += verdict.notices
-        }
+        for feature in features { feature.judge(&summary) }
         return summary
     }
 

@@ -62,16 +62,16 @@ final class CopyStage: Feature, ResponseStage, VerdictStage {
     }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-        if applies[attempt.module] { attempt.copyJudge = Judge(stage: self, module: attempt.module) }
+        if applies[attempt.module] { attempt.notes[.copyJudge] = Judge(stage: self, module: attempt.module) }
         return .next
     }
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
         guard applies[attempt.module], case .commit = verdict, attempt.output.items.count == 1,
-            let text = attempt.output.document
+            let text = attempt.output.notes[.document]
         else { return verdict }
         var row = RowWriter()
-        if let copy = attempt.output.heldCopy {
+        if let copy = attempt.output.notes[.heldCopy] {
             let page = context.modules[attempt.module].identity(of: attempt.entry.payload)
             row.number(attempt.module)
             row.sortable(page.high)
@@ -88,7 +88,7 @@ final class CopyStage: Feature, ResponseStage, VerdictStage {
             }
             return verdict
         }
-        let key = Self.key(attempt.output.heldCopy == nil ? "text" : HeldCopy.rowName, attempt.url)
+        let key = Self.key(attempt.output.notes[.heldCopy] == nil ? "text" : HeldCopy.rowName, attempt.url)
         attempt.changes.append { [bytes = row.bytes] batch, _ in batch.put(.meta, key, bytes) }
         return verdict
     }
@@ -150,7 +150,7 @@ final class CopyStage: Feature, ResponseStage, VerdictStage {
     /// A held page never counts as an original, so two pages that name each other both get their items.
     private func release(_ item: HeldItem, _ store: FeatureStore) async throws {
         var items = ItemBatch()
-        let duplicates = context.modules[item.module].taskRules.duplicates
+        let duplicates = context.modules[item.module].taskRules.notes[.duplicates]
         if try text(of: item.copy.canonical).map(item.copy.text.isCopy) != true,
             let line = try await item.copy.publish(item.line, duplicates, tracksChanges: false)
         {

@@ -22,6 +22,12 @@ final class DocumentOrder: Feature {
 
     init?(_ context: FeatureContext, _ options: RunOptions, _ applications: Applications?) throws(EngineError)
     {
+        // Also without a stage, because the queue and the history may have the notes of an earlier process.
+        let settings: FrontierConfiguration = context.plan.configuration.frontier
+        context.changeLinkOrdering { ordering in
+            ordering.leavesURLsOut = settings.wantsDocuments
+            if settings.ranksLinks { ordering.annotatedPriority = { LinkNote($0)?.priority(of: $0.url) } }
+        }
         isWatched = context.modules.map { !$0.nodes.isEmpty && $0.isSiteCrawl && !$0.checksLinks }
         guard isWatched.contains(true), context.limits.frontier.maxDepth != 0, !context.plan.isStanding else {
             return nil
@@ -36,6 +42,8 @@ final class DocumentOrder: Feature {
         let stage = DocumentStage(self)
         pipeline.turn = stage
         if context.plan.configuration.frontier.wantsDocuments { pipeline.decision.append(stage.missingPages) }
+        // A page's text and the texts of its links are read from its tree.
+        pipeline.modulesWithTrees += context.modules.indices.filter(context.wantsDocuments)
         pipeline.document.append(stage)
         pipeline.output.append(reader)
         pipeline.verdict.append(stage)

@@ -82,7 +82,7 @@ final class LinkReader: OutputStage {
             application = profile.application(of: document, at: page)
         }
         if let application { applications?.add(application) }
-        output.note(with: notes(for: response, in: application, output, module: module))
+        output.annotateLinks(with: notes(for: response, in: application, output, module: module))
         guard let application, let sitemap = ListAccounts.request(for: application, context, module: module),
             case let requests = output.requests, requests.contains(where: { LinkNote($0)?.kind == .list })
         else { return }
@@ -91,7 +91,7 @@ final class LinkReader: OutputStage {
 
     private func notes(
         for response: borrowing Response, in application: Application?, _ output: NodeOutput, module: Int
-    ) -> LinkNotes {
+    ) -> LinkAnnotator {
         let page: WebURL = response.url
         let labels: [UInt64: Label] = labels(in: response.document, on: page, kept: application?.profile.kept)
         let canonical: WebURL? = response.scan.summary.canonical.flatMap { try? WebURL($0) }
@@ -99,7 +99,7 @@ final class LinkReader: OutputStage {
         let saving: FileSaving? = context.modules[module].nodes[0].rules?.saving
         let own: LinkNote? = output.skips[.noindex] == nil ? nil : LinkNote(response.request)
         let source: UInt64? = own.map { ($0.isAboutPage ? nil : $0.source) ?? $0.patternKey(of: page) }
-        return LinkNotes(on: page) { url, written in
+        return LinkAnnotator(on: page) { url, written in
             let label: Label? = labels[written.fingerprint.low]
             var note = LinkNote()
             note.text = label?.text ?? ""

@@ -20,7 +20,7 @@ final class SearchFlow: OutputStage {
     }
 
     func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
-        guard output.needsReview, !modules[call.module].isList else { return }
+        guard !output.notes[flag: .skipsReview], !modules[call.module].isList else { return }
         pass(on: response, to: &output, module: call.module, node: call.node)
     }
 
@@ -32,7 +32,7 @@ final class SearchFlow: OutputStage {
             output.requests.contains(where: { Self.dropsSearch($0, after: page, step: step) })
         {
             // Only a search that ran alone is still in the session.
-            output.continuesSharedSearch = !page.has(.uncached)
+            output.notes[flag: .continuesSharedSearch] = !page.has(.uncached)
             page.work = ownership.opening(
                 PendingRequest(request: page, moduleIndex: module, nodeIndex: node), holdsSession: true)
         }

@@ -37,7 +37,7 @@ final class SearchIsolation: ResponseStage, VerdictStage {
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
         guard case .commit = verdict else { return verdict }
-        if attempt.output.continuesSharedSearch {
+        if attempt.output.notes[flag: .continuesSharedSearch] {
             if isDeclared(attempt) { return Self.repeatAlone(attempt) }
             attempt.host.update { $0.session.keepsSearches = true }
             if isShared[attempt.id] == true { missed = attempt.url }
@@ -69,4 +69,10 @@ final class SearchIsolation: ResponseStage, VerdictStage {
         if pages.isEmpty { return ListURL.opensSearch(url) }
         return pages.contains { ListURL.dropsTerm(of: url, in: $0) }
     }
+}
+
+extension Note<Bool> {
+    /// Whether an output continues a search that the session seems to hold, and that did not run alone. A
+    /// concurrent search may have replaced it.
+    static let continuesSharedSearch: Note = Note(staysWithDispatches: true)
 }

@@ -84,7 +84,7 @@ final class LoginStage: FetchStage, ResponseStage, VerdictStage {
                 request.has(.loginProbe)
                     || context.seeds.isStartOrigin(request.url.origin, module: module)
             {
-                attempt.isSessionReplaced = {
+                attempt.notes[.isSessionReplaced] = {
                     keeper.headers(module).isEmpty && keeper.isReplaced(module, number: turn.number)
                 }
             }

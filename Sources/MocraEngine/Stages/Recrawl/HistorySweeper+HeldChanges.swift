@@ -52,7 +52,7 @@ extension HistorySweeper {
         var item = change.item
         try await change.replacement?.write()
         if let copy = change.copy {
-            let duplicates = pass.module.taskRules.duplicates
+            let duplicates = pass.module.taskRules.notes[.duplicates]
             guard try !isCopy(copy, after: earlier),
                 let line = try await copy.publish(item.line, duplicates, tracksChanges: true)
             else {

@@ -71,7 +71,7 @@ struct HistorySweeper: Sendable {
     ///
     /// - Parameter refetches: Whether they are read again in this pass.
     func settleDuplicates(refetches: Bool) async throws {
-        guard let index = pass.module.taskRules.duplicates else { return }
+        guard let index = pass.module.taskRules.notes[.duplicates] else { return }
         let isAccepted: @Sendable (WebURL) throws(StoreError) -> Bool = { [pass] url throws(StoreError) in
             guard let page = try pass.reader.page(pass.id(of: Request(url), step: 0)) else { return true }
             return !page.isFailing && !page.isHeld && (page.goneSince == 0 || page.itemCount == 0)

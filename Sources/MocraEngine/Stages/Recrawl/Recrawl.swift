@@ -65,15 +65,17 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
         writers = (0..<context.limits.laneCount).map { _ in HistoryWriter(history) }
         replayed = (0..<context.limits.laneCount).map { _ in ReplayedLinks() }
         for case let pass? in passes {
-            pass.module.taskRules.duplicates?.index.hasItem.callback = { [reader = pass.reader] url in
+            pass.module.taskRules.notes[.duplicates]?.index.hasItem.callback = { [reader = pass.reader] url in
                 // The page's visit reports a row that cannot be read.
                 let page = try? reader.page(HistoryPass.id(of: Request(url), step: nil))
                 return page?.itemCount ?? 0 > 0
             }
         }
         guard passes.contains(where: { $0?.ordersByAge == true }) else { return }
-        context.setDefaultPriority { page in
-            passes[page.moduleIndex].flatMap { $0.ordersByAge ? $0.priority(of: page) : nil } ?? 0
+        context.changeLinkOrdering {
+            $0.defaultPriority = { page in
+                passes[page.moduleIndex].flatMap { $0.ordersByAge ? $0.priority(of: page) : nil } ?? 0
+            }
         }
     }
 
@@ -90,13 +92,13 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
         guard let pass = passes[attempt.module] else { return .next }
         // A partial pass releases no held item.
         if pass.keepsTexts, !pass.isPartial {
-            attempt.copyJudge = HistoryCopyJudge(pass: pass, module: attempt.module, context: context)
+            attempt.notes[.copyJudge] = HistoryCopyJudge(pass: pass, module: attempt.module, context: context)
         }
         guard response.isHTML else { return .next }
         let page: PendingRequest = attempt.entry.payload
         let key: [UInt8] = pass.keys.row(.reading, pass.id(of: page.request, step: page.nodeIndex))
         // A row that cannot be read is replaced after the page has been read again.
-        attempt.lastReading = try? pass.reader.row(key)
+        attempt.notes[.lastReading] = try? pass.reader.row(key)
         return .next
     }
 
@@ -188,10 +190,13 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
     private func compare(_ attempt: Attempt, _ pass: HistoryPass) -> PageVisit {
         let (page, depth) = (attempt.entry.payload, attempt.entry.depth)
         var outcome = PageVisit.outcome(
-            of: attempt.record, wasParsed: attempt.output.validators != nil, isRedirected: attempt.next != nil
+            of: attempt.record, wasParsed: attempt.output.notes[.validators] != nil,
+            isRedirected: attempt.next != nil
         )
         // A 304 would hide from the next pass that the page forwards, or that its site is a preview.
-        if attempt.next != nil || attempt.isNoindexSeed { attempt.output.validators = nil }
+        if attempt.next != nil || attempt.notes[flag: .isNoindexSeed] {
+            attempt.output.notes[.validators] = nil
+        }
         if attempt.gaps.isWithheld { outcome = .refused }
         // The item of a file that cannot be fetched still exists, and says what went wrong.
         if attempt.rules?.reach == .itemFile, !attempt.output.items.isEmpty { outcome = .content }
@@ -206,7 +211,7 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
             if attempt.gaps.warnings.contains(where: { $0.code == "response_incomplete" }) {
                 visit.doubts |= 1
             }
-            visit.add(attempt.output, isRendered: attempt.isBodyReplaced, pass, &warnings)
+            visit.add(attempt.output, isRendered: attempt.notes[flag: .isBodyReplaced], pass, &warnings)
             for warning in warnings { attempt.gaps.add(warning) }
         case .notModified:
             if let links = replay(&visit, depth: depth, pass, lane: attempt.services.laneIndex) {

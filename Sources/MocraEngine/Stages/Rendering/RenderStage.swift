@@ -58,7 +58,7 @@ final class RenderStage: ResponseStage, VerdictStage {
             guard plain != nil, case .deadLetter = verdict else { return verdict }
             attempt.gaps.add(.renderFailed(url, reason: error.message), mayLackContent: true)
             // A recrawl must try the browser again, even if the HTML is unchanged.
-            attempt.isBodyReplaced = true
+            attempt.notes[flag: .isBodyReplaced] = true
             return nil
         }
     }
@@ -91,7 +91,7 @@ final class RenderStage: ResponseStage, VerdictStage {
     }
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
-        if attempt.isBodyReplaced, case .commit = verdict,
+        if attempt.notes[flag: .isBodyReplaced], case .commit = verdict,
             !attempt.gaps.warnings.contains(where: { $0.code == "render_failed" })
         {
             attempt.services.count { $0.counters.rendered += 1 }
@@ -186,7 +186,7 @@ final class RenderStage: ResponseStage, VerdictStage {
             attempt.gaps.add(
                 warning, mayLackContent: page.lacksData || Self.doubtfulCodes.contains(warning.code))
         }
-        attempt.isBodyReplaced = true
+        attempt.notes[flag: .isBodyReplaced] = true
         let isSettled = page.result.isSettled
         attempt.services.count { $0.meter.count(.render(isSettled ? .settled : .unsettled)) }
         return nil
@@ -227,4 +227,9 @@ extension CrawlWarning {
     fileprivate static func renderSkipped(_ url: WebURL) -> CrawlWarning {
         CrawlWarning("render_skipped", subject: String(url.host), example: url.href)
     }
+}
+
+extension Note<Bool> {
+    /// Whether the step reads more than the server's response, so that a 304 says nothing about its output.
+    static let isBodyReplaced: Note = Note()
 }

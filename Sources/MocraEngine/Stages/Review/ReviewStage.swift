@@ -13,7 +13,7 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
     }
 
     func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
-        guard output.needsReview else { return }
+        guard !output.notes[flag: .skipsReview] else { return }
         let (module, review) = (call.module, context.urlRules.review)
         let hasOwnLimit = modules[module].nodes[call.node].bodyBytesMax != nil
         if response.isTruncated, !hasOwnLimit {

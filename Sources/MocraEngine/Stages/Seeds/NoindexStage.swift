@@ -33,15 +33,15 @@ final class NoindexStage: Feature, ResponseStage {
         guard attempt.page.isStart else {
             guard hasHosts.load(ordering: .relaxed) else { return .next }
             if isBeingChecked(attempt.url) { return .wait }
-            attempt.keepsNoindex = context.marks.contains(Self.mark(of: attempt.url))
+            attempt.notes[flag: .keepsNoindex] = context.marks.contains(Self.mark(of: attempt.url))
             return .next
         }
-        attempt.keepsNoindex = true
+        attempt.notes[flag: .keepsNoindex] = true
         let module = context.modules[attempt.module]
         guard module.isSiteCrawl, !module.isOpenCrawl, attempt.page.nodeIndex == 0, attempt.next == nil,
             Self.forbidsIndexing(response)
         else { return .next }
-        attempt.isNoindexSeed = true
+        attempt.notes[flag: .isNoindexSeed] = true
         if ([attempt.url] + response.redirectChain).contains(where: { Self.isRoot($0, of: attempt.url) }) {
             remember(attempt.url)
             return .next
@@ -68,7 +68,7 @@ final class NoindexStage: Feature, ResponseStage {
         }
         let isKept = context.marks.contains(Self.mark(of: attempt.url))
         if !isKept, await attempt.services.dismissesWaitingPages() { return .putBack() }
-        attempt.keepsNoindex = attempt.page.isStart || isKept
+        attempt.notes[flag: .keepsNoindex] = attempt.page.isStart || isKept
         return nil
     }
 
@@ -139,4 +139,9 @@ final class NoindexStage: Feature, ResponseStage {
     private static func mark(of url: WebURL) -> String {
         "noindex \(url.host.dropFirst(url.host.hasPrefix("www.") ? 4 : 0))"
     }
+}
+
+extension Note<Bool> {
+    /// Whether the page is a seed that has `noindex`.
+    static let isNoindexSeed: Note = Note()
 }

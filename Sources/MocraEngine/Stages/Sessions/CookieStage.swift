@@ -16,10 +16,15 @@ final class CookieStage: Feature, ResponseStage {
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         // Its cookies would overwrite the new session's, or the token of the login form.
-        guard attempt.isSessionReplaced?() != true else { return .next }
+        guard attempt.notes[.isSessionReplaced]?() != true else { return .next }
         attempt.record.cookies = context.takeCookies(response, module: attempt.module)
         return .next
     }
 
     func forgetCookies() { context.sessions.cookies?.forgetAll() }
+}
+
+extension Note<@Sendable () -> Bool> {
+    /// Whether the session in which the request was sent has been replaced since.
+    static let isSessionReplaced: Note = Note()
 }

@@ -62,12 +62,14 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
                 || sites.site(of: attempt.url) != nil,
             let symptom = symptom(of: response, attempt, setsCookie: setsCookie)
         else { return .next }
-        attempt.symptom = symptom
+        attempt.notes[.symptom] = symptom
         return .wait
     }
 
     func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
-        guard let symptom = attempt.symptom else { preconditionFailure("a page without a symptom waits") }
+        guard let symptom = attempt.notes[.symptom] else {
+            preconditionFailure("a page without a symptom waits")
+        }
         let (site, page) = (attempt.url.domainKey, Self.suspect(attempt))
         while lost[site].isDisjoint(with: symptom.shortcuts) {
             let action = sites.update(site) { $0.saw(symptom, on: page) }
@@ -282,7 +284,9 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
 
     /// Lets a response count although it has a symptom.
     private func accept(_ attempt: Attempt) -> Verdict? {
-        if attempt.symptom?.signature == Self.noticeSignature { attempt.gaps.add(.cookieGate(attempt.url)) }
+        if attempt.notes[.symptom]?.signature == Self.noticeSignature {
+            attempt.gaps.add(.cookieGate(attempt.url))
+        }
         return nil
     }
 

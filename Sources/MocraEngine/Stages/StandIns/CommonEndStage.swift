@@ -15,7 +15,7 @@ final class CommonEndStage: Feature, VerdictStage {
     func addStages(to pipeline: Pipeline) { pipeline.verdict.append(self) }
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
-        guard case .commit = verdict, attempt.decision == .parse, attempt.standIn == nil,
+        guard case .commit = verdict, attempt.decision == .parse, attempt.notes[.standIn] == nil,
             let (field, value) = end(of: attempt)
         else { return verdict }
         let source: WebURL = attempt.page.redirectChain.first ?? attempt.url
@@ -37,14 +37,14 @@ final class CommonEndStage: Feature, VerdictStage {
     private func end(of attempt: Attempt) -> (field: String, value: String)? {
         // A site has the same file at many URLs, as in each of its translations.
         guard attempt.rules?.reach.carriesWork == true else { return nil }
-        if let hash = attempt.output.fileHash { return ("sha256", hash.description) }
+        if let hash = attempt.output.notes[.fileHash] { return ("sha256", hash.description) }
         guard attempt.rules?.reach == .listInput else { return nil }
         let url: WebURL = attempt.url
         let isMoved: Bool =
             attempt.page.redirectChain.first.map { $0.path != url.path || $0.isElsewhere(url) } == true
         // A query often differs for each input, and a body for each request.
         if isMoved, url.query == nil { return ("url", url.href) }
-        if let hash = attempt.output.contentHash { return ("content_hash", hash.description) }
+        if let hash = attempt.output.notes[.contentHash] { return ("content_hash", hash.description) }
         return isMoved ? ("url", url.href) : nil
     }
 }

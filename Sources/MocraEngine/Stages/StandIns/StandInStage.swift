@@ -15,7 +15,7 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
             guard case .status(let isDeadLetter) = attempt.decision, response.status >= 400,
                 stage.isWatched(attempt), BotChallenge.isShown(by: response)
             else { return .next }
-            attempt.standIn = .botCheck
+            attempt.notes[.standIn] = .botCheck
             // A dead letter keeps the kind of its status, by which it is retried.
             if !isDeadLetter, stage.modules[attempt.module].listsPages {
                 attempt.decision = .fail(StandIn.botCheck.failure, isDeadLetter: false)
@@ -39,7 +39,7 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
                 links.linkedFiles?.showsWantedFile(target) != true,
                 StandIn.isConsentService(target, for: attempt.url)
             else { return .next }
-            attempt.standIn = .consentWall
+            attempt.notes[.standIn] = .consentWall
             attempt.decision = .fail(StandIn.consentWall.failure, isDeadLetter: false)
             return .next
         }
@@ -75,16 +75,16 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
             return .next
         }
         guard !modules[attempt.module].listsPages else {
-            attempt.standIn = standIn
+            attempt.notes[.standIn] = standIn
             return .wait
         }
         // A module may be on its way to log in. `LoginStage` knows when it is not.
-        if standIn != .loginPage { attempt.standIn = standIn }
+        if standIn != .loginPage { attempt.notes[.standIn] = standIn }
         return .next
     }
 
     func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
-        guard let failure = attempt.standIn?.failure else { return nil }
+        guard let failure = attempt.notes[.standIn]?.failure else { return nil }
         attempt.fail(&response, with: failure)
         if attempt.page.isStart, !modules[attempt.module].isList {
             attempt.services.count { $0.alert(attempt.url, failure.kind, failure.message) }
@@ -94,7 +94,7 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
 
     func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
         guard !call.parses, response.failure?.kind == .standIn else { return }
-        output.needsReview = false
+        output.notes[flag: .skipsReview] = true
         // A login page belongs to the site, and may be the only way to its public pages.
         if response.failure == StandIn.loginPage.failure, modules[call.module].isSiteCrawl, call.node == 0 {
             output.followLinks(of: response)
@@ -103,16 +103,16 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
     }
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
-        guard let standIn = attempt.standIn else { return verdict }
+        guard let standIn = attempt.notes[.standIn] else { return verdict }
         let module = modules[attempt.module]
         if case .commit = verdict, !module.listsPages {
             if module.nodes[attempt.page.nodeIndex].type == ObjectIdentifier(DeclaredNode.self) {
                 attempt.output.replaceItems(with: ItemBatch())
             }
             // A recrawl then takes the page for a failed one, and keeps its items.
-            attempt.output.validators = nil
+            attempt.output.notes[.validators] = nil
             if Self.answers(attempt.output) {
-                attempt.standIn = nil
+                attempt.notes[.standIn] = nil
                 return verdict
             }
         }
@@ -139,4 +139,9 @@ extension Attempt {
         response.failure = failure
         services.count { $0.count(failure.kind) }
     }
+}
+
+extension Note<StandIn> {
+    /// Set if the site has sent another page in place of the requested one.
+    static let standIn: Note = Note()
 }

@@ -23,7 +23,7 @@ final class UsageOutput: Feature, ResponseStage, VerdictStage {
             var preferences = note.preferences
         else { return .next }
         let purposes = gate.purposes[attempt.module]
-        if attempt.isBodyReplaced, attempt.decision == .parse {
+        if attempt.notes[flag: .isBodyReplaced], attempt.decision == .parse {
             // A script may have added a meta element, or navigated. The gate has checked a navigation against
             // its own origin's files.
             let fetched = attempt.page.request.url

@@ -43,17 +43,19 @@ final class LossStage: Feature, VerdictStage {
         {
             countRedirects(to: next.request.url, attempt) { $0.uncounted += 1 }
         }
-        if attempt.record.error != nil || attempt.standIn != nil {
+        if attempt.record.error != nil || attempt.notes[.standIn] != nil {
             if isLost(attempt) {
                 let isStored: Bool =
                     context.store != nil && attempt.record.isTransient && attempt.canRetryLater
                 attempt.ruleCounts.append(
                     RuleCount(isStored ? .retryablePages : .lostPages, example: attempt.url.href))
-                if attempt.standIn != nil, !attempt.page.redirectChain.isEmpty {
+                if attempt.notes[.standIn] != nil, !attempt.page.redirectChain.isEmpty {
                     countRedirects(to: attempt.url, attempt) { $0.isStandIn = true }
                 }
             }
-            if let standIn = attempt.standIn, standIn != .loginPage, 200..<300 ~= attempt.record.status {
+            if let standIn = attempt.notes[.standIn], standIn != .loginPage,
+                200..<300 ~= attempt.record.status
+            {
                 attempt.ruleCounts.append(
                     RuleCount(kind: .standIn, rule: "", matched: 1, example: attempt.url.href))
             }
@@ -103,7 +105,8 @@ final class LossStage: Feature, VerdictStage {
     }
 
     private func isReadForItems(_ attempt: Attempt) -> Bool {
-        (wantsItems[attempt.module] || attempt.output.expectsItems && !context.outputs.sinks.isEmpty)
+        (wantsItems[attempt.module]
+            || attempt.output.notes[flag: .expectsItems] && !context.outputs.sinks.isEmpty)
             && attempt.decision == .parse && attempt.record.status != 0 && !attempt.gaps.isWithheld
             && !context.marks.contains(RunMarks.laterPass)
     }
@@ -130,7 +133,7 @@ final class LossStage: Feature, VerdictStage {
         {
             return false
         }
-        if let standIn = attempt.standIn { return standIn != .loginPage }
+        if let standIn = attempt.notes[.standIn] { return standIn != .loginPage }
         // A step that makes an item of a failure means it as data.
         guard module.listsPages || attempt.output.items.isEmpty else { return false }
         if attempt.gaps.warnings.contains(where: { $0.code == "session_refused" }) { return true }

@@ -39,7 +39,7 @@ final class PatternStage: Feature, VerdictStage {
             hasIncludedPage.store(true, ordering: .relaxed)
             attempt.ruleCounts.append(RuleCount(.includedPage))
         }
-        if attempt.output.fileHash == nil, attempt.decision == .parse || attempt.record.status == 304,
+        if attempt.output.notes[.fileHash] == nil, attempt.decision == .parse || attempt.record.status == 304,
             !hasLinkingPage.exchange(true, ordering: .relaxed)
         {
             attempt.ruleCounts.append(RuleCount(.readLink))

@@ -86,7 +86,7 @@ final class RuleStage: Feature, VerdictStage {
         var evidence: RuleEvidence = .otherSeeds
         if case .filter = verdict { evidence = .skippedSeeds }
         // A crawl that saves the seed, or reads its text, may well want nothing else.
-        if case .commit = verdict, attempt.output.isUnreadType, !attempt.output.hasRequests,
+        if case .commit = verdict, attempt.output.notes[flag: .isUnreadType], !attempt.output.hasRequests,
             attempt.gaps.warnings.isEmpty,
             context.modules[attempt.module].media == .unread
         {

@@ -397,7 +397,7 @@ public struct ArchiveReplay: Sendable {
             Download(owned), pending: pending, depth: facts.depth, fetchMs: facts.fetchMs,
             fetchedAt: fetchedAt, robotsPolicy: policy(answer.crawl))
         response.failure = facts.failure
-        response.expectsTree = turn == .parse && node.readsTree
+        response.expectsTree = turn == .parse && node.traits.contains(.readsTree)
         if module.listsPages, response.failure == nil, let standIn = StandIn(response) {
             response.failure = standIn.failure
             turn = .status

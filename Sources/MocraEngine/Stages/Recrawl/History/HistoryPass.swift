@@ -158,7 +158,7 @@ struct HistoryPass: Sendable {
                 hash = page.hash.mixed(with: URLFingerprint(high: 0, low: position))
                 position += 1
             }
-            let (own, reading) = (self.hash(of: line, item), output.reading)
+            let (own, reading) = (self.hash(of: line, item), output.notes[.reading])
             return PageVisit.Item(
                 key: hash.mixed(with: salt), isKeyed: key != nil,
                 digest: ItemDigest.of(hash: own &+ (module.listsPages ? reading?.digest ?? 0 : 0)),

@@ -99,25 +99,25 @@ struct PageVisit: Sendable {
     ) {
         let (module, url) = (pass.module, page.request.url)
         // The item of a file comes from another page.
-        if module.nodes[page.nodeIndex].rules?.reach != .itemFile { reading = output.reading }
-        replacement = output.replacement
+        if module.nodes[page.nodeIndex].rules?.reach != .itemFile { reading = output.notes[.reading] }
+        replacement = output.notes[.replacement]
         isUnindexed = module.isSiteCrawl && output.skips[.noindex] != nil
         itemStep = output.itemStep.flatMap(module.nodeIndex) ?? page.nodeIndex
         items = pass.items(of: output, on: id, step: itemStep, &warnings, url: url)
-        if items.count == 1 { (document, heldCopy) = (output.document, output.heldCopy) }
+        if items.count == 1 { (document, heldCopy) = (output.notes[.document], output.notes[.heldCopy]) }
         // A temporary redirect's target often has a changing token, so its item is not compared.
         if module.listsPages, outcome == .temporaryRedirect {
             for index in items.indices { items[index].digest = 0 }
         }
         hasLinks = output.hasRequests || !output.dispatches.isEmpty
         if pass.revisits != nil {
-            announcements = output.announcements.filter { $0.url.host == url.host }
+            announcements = (output.notes[.announcements] ?? []).filter { $0.url.host == url.host }
                 .map { (pass.id(of: Request($0.url), step: 0), $0.lastModified.milliseconds) }
         }
         // A duplicate must be read again, in case its original goes away.
         guard outcome == .content, !isRendered, !isIncomplete, doubts == 0, output.skips[.dropped] == nil,
             module.changes?.writesUnchanged != true,
-            HistoryPass.mayBeConditional(page.request), let found = output.validators,
+            HistoryPass.mayBeConditional(page.request), let found = output.notes[.validators],
             !found.isEmpty || pass.revisits != nil
         else { return }
         trail = PageTrail(output, items: module.listsPages ? [] : items)?.bytes

@@ -74,7 +74,7 @@ extension PageTrail {
     /// Nil if the output has anything that a later pass could not repeat.
     init?(_ output: NodeOutput, items: [PageVisit.Item]) {
         var output: NodeOutput = output
-        if output.linkNotes != nil { output.listLinks() }
+        if output.annotator != nil { output.listLinks() }
         guard output.dispatches.isEmpty, !output.isFinished, !output.stopsRun, output.moreEntries == nil,
             output.listedRequests.allSatisfy(RepeatedRequest.isLasting)
         else { return nil }

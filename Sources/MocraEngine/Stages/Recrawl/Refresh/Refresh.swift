@@ -66,8 +66,8 @@ final class Refresh: OutputStage {
         guard passes[call.module] != nil, call.parses, call.node == 0, response.isHTML,
             output.skips[.dropped] == nil
         else { return }
-        for kind in Profile.ChangeSource.Kind.allCases where output.subject == nil {
-            output.subject = kind.source.subject(of: response)
+        for kind in Profile.ChangeSource.Kind.allCases where output.notes[.subject] == nil {
+            output.notes[.subject] = kind.source.subject(of: response)
         }
     }
 
@@ -75,7 +75,7 @@ final class Refresh: OutputStage {
     func review(_ visit: inout PageVisit, _ attempt: Attempt, _ sweeper: HistorySweeper) throws(StoreError) {
         guard let pass = passes[attempt.module] else { return }
         let (host, found) = (visit.id.host, source(of: attempt))
-        if let found, let subject = attempt.output.subject {
+        if let found, let subject = attempt.output.notes[.subject] {
             visit.coverage = PageCoverage(subject, source: found.key)
         } else if visit.outcome == .notModified, applications != nil {
             visit.coverage = try pass.reader.page(visit.id)?.coverage
@@ -113,7 +113,7 @@ final class Refresh: OutputStage {
 
     /// The source that covers the attempt's page, as if it had never been read.
     private func source(of attempt: Attempt) -> SourceRow? {
-        guard let subject = attempt.output.subject else { return nil }
+        guard let subject = attempt.output.notes[.subject] else { return nil }
         // Only lists lead to a private page, and only they tell a new page's depth.
         if subject.isList,
             context.credentials.areUsed(by: attempt.module) || context.limits.frontier.maxDepth != nil

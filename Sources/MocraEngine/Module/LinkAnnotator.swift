@@ -1,12 +1,18 @@
 import MocraFastPath
 
-/// Makes the notes of one page's links. Most links are known, so a note is made only when its link proves
-/// new.
+/// What a feature has to say about one link.
+protocol LinkAnnotation: Sendable {
+    func attach(to request: inout Request)
+    /// The link's priority among those of its host.
+    func priority(of url: WebURL) -> Int
+}
+
+/// Annotates one page's links. Most links are known, so an annotation is made only when its link proves new.
 ///
 /// Isolation: any thread.
-final class LinkNotes: Sendable {
+final class LinkAnnotator: Sendable {
     /// Both are `canonicalView`s. `written` is the URL as the page wrote it, with any session id.
-    typealias Maker = @Sendable (_ url: WebURL, _ written: WebURL) -> LinkNote?
+    typealias Maker = @Sendable (_ url: WebURL, _ written: WebURL) -> (any LinkAnnotation)?
 
     private let page: WebURL
     private let make: Maker
@@ -16,17 +22,17 @@ final class LinkNotes: Sendable {
         self.make = make
     }
 
-    /// Only links to the page's own host have notes.
+    /// Only links to the page's own host have annotations.
     func applies(to url: WebURL) -> Bool { url.hasHost(of: page) }
 
-    /// Nil for a link that needs no note.
-    func note(for url: WebURL) -> LinkNote? {
+    /// Nil for a link that needs none.
+    func annotation(for url: WebURL) -> (any LinkAnnotation)? {
         guard applies(to: url) else { return nil }
         let view: WebURL = url.canonicalView
         return make(view, view)
     }
 
-    /// Attaches a note to the first link to each URL.
+    /// Annotates the first link to each URL.
     func attach(to requests: inout [Request]) {
         var noted: Set<URLFingerprint> = []
         for index in requests.indices where requests[index].origin == .link {
