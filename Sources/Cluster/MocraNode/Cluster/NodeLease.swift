@@ -12,7 +12,7 @@ final class NodeLease: Sendable {
         var renewedAt: LoopInstant?
         var validUntil = LoopInstant(nanoseconds: 0)
         var wasAcquired = false
-        /// The renewals so far that only reported the node's version.
+        /// How many renewals gave no lease because the cluster's command version is too old.
         var reports = 0
     }
 

@@ -17,6 +17,6 @@ struct SourceSubject: Sendable {
 }
 
 extension Note<SourceSubject> {
-    /// Set if the page says under which name its site lists its changes.
+    /// Set if the page names its entry in the site's list of changes, such as a wiki page's title.
     static let subject: Note = Note()
 }

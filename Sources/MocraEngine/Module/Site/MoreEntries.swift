@@ -14,7 +14,7 @@ struct MoreEntries: Sendable {
     /// How many of a slice's latest templates an entry is compared with.
     private static let comparisonsMax: Int = 8
 
-    /// What most of their requests have besides a URL and a priority.
+    /// The request that an entry copies, with its own URL and priority, unless its slice has another for it.
     private var template: Request
     private(set) var count: Int = 0
     private(set) var bytes: Int = 0

@@ -106,7 +106,7 @@ struct Inference {
         return added
     }
 
-    /// Undoes an inference, as far as the rows allow that.
+    /// The declared schema with the names of the inferred columns, so that their types can be inferred again.
     static func reopening(_ decided: Schema, declared: [UInt8]) throws(ParquetError) -> Schema {
         var open = try Schema(json: declared)
         guard !open.isDecided else { throw .damaged }
