@@ -227,27 +227,22 @@ private actor ArchiveSpool {
     private func begin() throws(SinkError) {
         guard !hasBegun else { return }
         let spool = uploader.spool
-        guard context.isResuming, let uploaded = try uploader.resume() else {
-            try uploader.begin()
-            hasBegun = true
-            return
-        }
-        let names = uploader.names
-        let left = try spool.files().compactMap { name in names.part(named: name).map { ($0, name) } }
-        for (part, name) in left.sorted(by: <) {
-            var isEmpty = uploaded.contains(part)
+        number = try uploader.begin(isResuming: context.isResuming) {
+            part, name, isUploaded throws(SinkError) in
+            var isEmpty = isUploaded
             if !isEmpty {
                 var files = try WARCFiles(path: spool.path(of: name), appending: true, options)
                 isEmpty = files.byteCount == 0
                 try files.close()
             }
-            guard isEmpty else {
-                ids.withLock { $0.numbers[names.id(of: name)] = part }
+            if isEmpty {
+                for file in [WARCFiles.indexPath(name), name] { try spool.remove(file) }
+            } else {
+                let id: String = uploader.names.id(of: name)
+                ids.withLock { $0.numbers[id] = part }
                 enqueue(part, name)
-                continue
             }
-            for file in [WARCFiles.indexPath(name), name] { try spool.remove(file) }
         }
-        (hasBegun, number) = (true, (uploaded.union(left.map(\.0)).max() ?? 0) + 1)
+        hasBegun = true
     }
 }

@@ -165,27 +165,14 @@ private final class TarSpool: TarShards, @unchecked Sendable {
     private func begin() throws(SinkError) {
         guard !hasBegun else { return }
         let spool = uploader.spool
-        guard isResuming, let uploaded = try uploader.resume() else {
-            try uploader.begin()
-            hasBegun = true
-            return
-        }
-        let names = uploader.names
-        let left = try spool.files().compactMap { name in names.part(named: name).map { ($0, name) } }
-        for (part, name) in left.sorted(by: <) {
-            let shard =
-                uploaded.contains(part)
-                ? nil : try TarFile(path: spool.path(of: name), .continuing(synced: 0))
-            guard let shard, shard.sampleCount > 0 else {
-                try spool.remove(name)
-                continue
-            }
+        number = try uploader.begin(isResuming: isResuming) { part, name, isUploaded throws(SinkError) in
+            let shard = isUploaded ? nil : try TarFile(path: spool.path(of: name), .continuing(synced: 0))
+            guard let shard, shard.sampleCount > 0 else { return try spool.remove(name) }
             try shard.commit(isDurable: true)
             numbers.withLock { $0[name] = part }
             // If the original of a restored run has uploaded the shard, its copy has these samples and more.
-            enqueue(part, name, samples: shard.sampleCount, mayExist: names.incarnation != nil)
+            enqueue(part, name, samples: shard.sampleCount, mayExist: uploader.names.incarnation != nil)
         }
-        number = (uploaded.union(left.map(\.0)).max() ?? 0) + 1
         hasBegun = true
     }
 }
