@@ -312,7 +312,7 @@ public final class Engine: Sendable {
         do throws(EngineError) {
             let run = try await Run(
                 plan, options, downloader: downloader, loops: loops, store: store, events: bus,
-                freeBytes: freeBytes)
+                features: EngineFeatures(), freeBytes: freeBytes)
             run.start { attach(run) }
         } catch {
             bus.close()

@@ -46,11 +46,13 @@ final class Run: Sendable {
     /// The parameters are those of `RunWiring`. On an error the downloader is shut down.
     init(
         _ plan: RunPlan, _ options: RunOptions, downloader: any Downloader, loops: PooledDownloader?,
-        store: (any Store)?, events: EventBus, freeBytes: @escaping DiskIntake.FreeBytes
+        store: (any Store)?, events: EventBus, features: any FeatureList,
+        freeBytes: @escaping DiskIntake.FreeBytes
     ) async throws(EngineError) {
         do throws(EngineError) {
             wiring = try await RunWiring(
-                plan, options, downloader, loops: loops, store: store, events: events, freeBytes: freeBytes)
+                plan, options, downloader, loops: loops, store: store, events: events, features: features,
+                freeBytes: freeBytes)
         } catch {
             await downloader.shutdown()
             throw error

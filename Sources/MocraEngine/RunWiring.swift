@@ -23,7 +23,8 @@ struct RunWiring: Sendable {
     ///   - store: Nil for the one that the configuration names.
     init(
         _ plan: RunPlan, _ options: RunOptions, _ downloader: any Downloader, loops: PooledDownloader?,
-        store: (any Store)?, events: EventBus, freeBytes: @escaping DiskIntake.FreeBytes
+        store: (any Store)?, events: EventBus, features list: any FeatureList,
+        freeBytes: @escaping DiskIntake.FreeBytes
     ) async throws(EngineError) {
         // 1. The store has the queued URLs, in one partition for each lane.
         try plan.checkRoutes()
@@ -31,7 +32,7 @@ struct RunWiring: Sendable {
         let firstThread: Int = options.lifeCycle.storeThread(firstLoop: loops?.firstLoop ?? 0)
         let state = try await RunStateOpener(
             plan: plan, options: options, laneCount: laneCount, firstThread: firstThread,
-            recovery: TaskRecovery()
+            recovery: list.recovery
         )
         .open(store ?? options.lifeCycle.providedStore, freeBytes: freeBytes)
         let context = RunContext(plan, options, state, loops: loops, laneCount: laneCount, events: events)
@@ -42,7 +43,7 @@ struct RunWiring: Sendable {
         let features: [any Feature]
         do throws(EngineError) {
             try DescriptorLimit.check()
-            features = try await Self.features(FeatureContext(context), options)
+            features = try await list.open(FeatureContext(context), options)
             try await context.lifeCycle.preProcess(context)
         } catch {
             await plan.cache.close()
@@ -60,65 +61,6 @@ struct RunWiring: Sendable {
         lists = ListWatch(context)
         transfers = options.lifeCycle.isReplicated ? nil : state.map { TransferHorizon($0.partitions) }
         startHold = RunHold(context.coordinator)
-    }
-
-    /// Within a phase, the features' stages run in this order. One that is off is nil.
-    private static func features(_ context: FeatureContext, _ options: RunOptions) async throws(EngineError)
-        -> [any Feature]
-    {
-        let usage = UsageGate(context, options)
-        let applications = try Applications(context, options)
-        let all: [(any Feature)?] = [
-            ListStage(context),
-            BareDomainStage(context),
-            MovedSeedStage(context),
-            CookieStage(context),
-            Spellings(context),
-            OneHopStage(context),
-            AssetReferrerStage(context),
-            MiddlewareStage(context),
-            CredentialStage(context),
-            try SigningStage(context),
-            usage,
-            SessionPools(context),
-            Logins(context),
-            SuppliedSessionStage(context),
-            ReviewStage(context),
-            Forms(context),
-            PageHookStage(context),
-            LinkCheckStage(context),
-            RunArchive(context, usage, options.partOutput),
-            try ShortcutStage(context),
-            try RunRendering(context, usage),
-            StandInStage(context),
-            ForwardStage(context),
-            NoindexStage(context),
-            Traps(context),
-            PageValueStage(context),
-            try DocumentOrder(context, options, applications),
-            UsageOutput(usage),
-            SitemapOrder(context),
-            SavedFileStage(context, usage),
-            FilePublishing(context, usage, options.partOutput),
-            FileStage(context, usage),
-            LostDirectories(context, options),
-            OutputHoldStage(context),
-            LocalOutput(context, options.partOutput),
-            SignedRedirects(context),
-            RuleStage(context),
-            PatternStage(context),
-            LossStage(context),
-            CommonEndStage(context),
-            CopyStage(context),
-            RunJudge(context),
-            // These three read the final verdict and all gaps, so a new feature goes above them.
-            GapReportStage(context),
-            try await Recrawl.open(context, options, applications),
-            try await TaskStream.open(context, options),
-            // It replaces the response with a copy, so it follows those that need the received bytes.
-            ExternalSteps(context),
-        ]
-        return all.compactMap(\.self)
     }
 
     /// Starts the background work. Returns the task that feeds the sinks, if the run has an outbox.

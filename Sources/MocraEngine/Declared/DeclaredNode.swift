@@ -415,7 +415,7 @@ extension DeclaredNode {
     func erased(_ nodes: DeclaredNodes) -> ErasedNode {
         let readsContent = fields.contains(where: \.readsContent)
         var node = erased(nodes, readsContent: readsContent)
-        node.traits = .reportsSelectors
+        node.traits = .isDeclared
         if readsContent { node.rules = StepRules(readsPDFs: true) }
         return starts?.inputs == nil ? node : ListStep.wrap(node)
     }

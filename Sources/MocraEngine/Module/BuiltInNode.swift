@@ -6,8 +6,10 @@ struct StepTraits: OptionSet, Sendable {
     static let readsTree: StepTraits = StepTraits(rawValue: 1)
     /// It asks for robots.txt, and needs only the sitemaps that the file names.
     static let readsRobots: StepTraits = StepTraits(rawValue: 2)
-    /// It tells the run itself which of its selectors have matched.
-    static let reportsSelectors: StepTraits = StepTraits(rawValue: 4)
+    /// It runs no code of an author's, and tells the run itself which of its selectors have matched.
+    static let isDeclared: StepTraits = StepTraits(rawValue: 4)
+    /// Its requests are the links of its pages, and nothing else.
+    static let followsEveryLink: StepTraits = StepTraits(rawValue: 8)
 }
 
 /// A step that has traits.

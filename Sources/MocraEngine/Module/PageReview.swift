@@ -66,15 +66,4 @@ struct PageReview: Sendable {
         }
         output = output.replacing(requests: requests, items: output.items)
     }
-
-    /// Whether an almost empty page is a dead end without its scripts.
-    static func needsJavaScript(_ response: borrowing Response, output: NodeOutput) -> Bool {
-        let (url, status) = (response.url, response.status)
-        guard status == 200 || status == 202 || status == 403 else { return false }
-        let leadsOn =
-            output.links.map { $0.leavesBase && $0.base == url } == true
-            || output.leads { $0.hasHost(of: url) && $0.requestTarget != url.requestTarget }
-        guard response.parent == nil || !leadsOn, let stub = StubPage(response) else { return false }
-        return stub.hasScript && (stub.mentionsJavaScript || stub.isBlank && !leadsOn) && response.isHTML
-    }
 }

@@ -100,7 +100,10 @@ extension [SiteField] {
 }
 
 extension SitePage {
-    var traits: StepTraits { Self.readsTree(fields: fields, features: features) ? .readsTree : [] }
+    var traits: StepTraits {
+        Self.readsTree(fields: fields, features: features)
+            ? [.followsEveryLink, .readsTree] : .followsEveryLink
+    }
 
     static func readsTree(fields: [SiteField], features: SiteFeatures?) -> Bool {
         features?.content != nil || fields.contains(where: \.readsMarkup)

@@ -373,8 +373,3 @@ struct SitePage: Node, BuiltInNode, SitemapReadingNode {
         return .items([SiteItem(failure, of: request, context)])
     }
 }
-
-extension CompiledModule {
-    /// Whether it only follows links, with no requests of an author's making.
-    var isSiteCrawl: Bool { middleware == nil && nodes[0].type == ObjectIdentifier(SitePage.self) }
-}

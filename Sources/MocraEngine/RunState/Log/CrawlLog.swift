@@ -140,3 +140,8 @@ final class CrawlLog {
         }
     }
 }
+
+extension LogRow {
+    /// The message in the log row of a URL whose host's robots.txt is unknown.
+    static let unreadRobots: String = "the host's robots.txt could not be read"
+}

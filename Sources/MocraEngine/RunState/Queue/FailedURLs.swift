@@ -10,12 +10,6 @@ package struct FailedURLs {
     /// Rows that are queued in one batch.
     static let batchMax: Int = 1_000
 
-    /// The warnings about URLs that a retry fetches again.
-    private static let warningCodes: [String] = [
-        "hosts_abandoned", "robots_unavailable", CrawlWarning.standInCode, "unconfirmed_failures",
-        CrawlWarning.noSpaceCode,
-    ]
-
     let frontier: FrontierStore
 
     /// Stores a URL in the batch that settles it.
@@ -71,7 +65,7 @@ package struct FailedURLs {
     /// Deletes this partition's warnings about failed URLs. Those that fail again bring them back.
     func removeWarnings(_ batch: inout StoreBatch) {
         let suffix = PartitionRows.suffix(frontier.outbox.router.partition)
-        for code in Self.warningCodes {
+        for code in CrawlWarning.codesOfRetriedURLs {
             for warning in frontier.counts.counters.warnings.remove(code: code) {
                 batch.delete(.meta, WarningRow.key(warning) + suffix)
             }

@@ -2,8 +2,6 @@ import MocraFastPath
 
 /// Says more exactly than a `SkipReason` why a URL was skipped.
 enum SkipCause {
-    /// The message in the log row of a URL whose host's robots.txt is unknown.
-    static let unreadRobots: String = "the host's robots.txt could not be read"
     static let action: String = "its link seems to act on the site: --follow-actions allows it"
 
     /// Nil if the run has not stored enough to tell.
@@ -14,7 +12,7 @@ enum SkipCause {
         case .filtered(.filter):
             return pattern(refusing: history.url, rules) ?? (rules[.actionLinks].refused > 0 ? action : nil)
         case .filtered(.robots):
-            if history.fetches.last?.message == unreadRobots { return unreadRobots }
+            if history.fetches.last?.message == LogRow.unreadRobots { return LogRow.unreadRobots }
             let isKnown = history.rowsDropped == nil && rules[.uncounted].matched == 0
             return isKnown ? "the host's robots.txt disallows it" : nil
         default: return nil

@@ -14,7 +14,7 @@ struct StoredPages {
         if page.rules?.logsRefusals == true || page.record.status > 0 || lacksRobots {
             record = page.record
             record?.error = ErrorKind(rawValue: reason.rawValue) ?? .scope
-            record?.message = lacksRobots ? SkipCause.unreadRobots : reason.explanation
+            record?.message = lacksRobots ? LogRow.unreadRobots : reason.explanation
         }
         let commit = makeCommit(page.entry, .filtered(reason), record, &frontier, statistics)
         (commit.changes, commit.participant) = (page.changes, page.participant)

@@ -33,3 +33,11 @@ extension Feature {
     func report(to progress: inout RunProgress) {}
     func judge(_ summary: inout RunSummary) {}
 }
+
+/// Gives the core the features of a run, which it cannot name itself.
+protocol FeatureList: Sendable {
+    /// It is needed while the store opens, before any feature exists.
+    var recovery: any RecoveryStage { get }
+
+    func open(_ context: FeatureContext, _ options: RunOptions) async throws(EngineError) -> [any Feature]
+}

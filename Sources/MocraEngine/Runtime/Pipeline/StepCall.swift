@@ -39,7 +39,7 @@ final class StepCall: Sendable {
         // An invalid or slow selector matched nothing, which must not pass for a page without matches.
         if let fault = response.extractionFault { throw fault }
         guard parses, !modules[module].listsPages,
-            !modules[module].nodes[node].traits.contains(.reportsSelectors)
+            !modules[module].nodes[node].traits.contains(.isDeclared)
         else { return }
         context.saw(response.selectorResults, on: response.url)
     }

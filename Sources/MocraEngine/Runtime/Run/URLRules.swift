@@ -46,4 +46,9 @@ final class URLRules: Sendable {
         return seedDomains.contains(String(domain))
             || seedIndexes.contains { $0.contains(host: domain) || $0.contains(host: "www." + domain) }
     }
+
+    /// Whether a step may render a request, whose route is then part of its URL.
+    func renders(_ request: Request?, in step: ErasedNode) -> Bool {
+        (request?.render?.mode ?? step.rendering?.mode ?? renderMode) != .never
+    }
 }

@@ -54,7 +54,3 @@ final class LinkCheckStage: Feature, HeaderStage, ResponseStage {
         return .next
     }
 }
-
-extension CompiledModule {
-    var checksLinks: Bool { (isList ? nodes.last : nodes.first)?.rules?.reach == .beyondScope }
-}

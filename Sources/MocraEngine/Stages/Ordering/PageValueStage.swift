@@ -50,20 +50,6 @@ final class PageValueStage: Feature, ResponseStage {
     }
 }
 
-extension CompiledModule {
-    /// Whether it is a site crawl that compares its pages neither with links nor with an earlier run.
-    var followsAllLinks: Bool {
-        !nodes.isEmpty && isSiteCrawl && changes == nil && nodes[0].rules?.reach ?? .scope == .scope
-    }
-
-    /// Whether its links to a mirror may lead to the original instead. Code could depend on the exact host.
-    var mergesMirrors: Bool {
-        followsAllLinks
-            || !nodes.isEmpty && nodes[0].type == ObjectIdentifier(DeclaredNode.self) && middleware == nil
-                && changes == nil && isOpenCrawl
-    }
-}
-
 extension CrawlWarning {
     fileprivate static func mirror(_ name: String, of original: String) -> CrawlWarning {
         CrawlWarning(

@@ -45,13 +45,6 @@ extension CrawlWarning {
     }
 }
 
-extension URLRules {
-    /// Whether a step may render a request, whose route is then part of its URL.
-    func renders(_ request: Request?, in step: ErasedNode) -> Bool {
-        (request?.render?.mode ?? step.rendering?.mode ?? renderMode) != .never
-    }
-}
-
 extension Response {
     /// Whether the HTML has `#/` or `#!`. Every page of a rendered crawl is asked, so this uses `memchr`.
     var mayHaveRoutes: Bool {
