@@ -32,6 +32,7 @@ extension FetchError {
         var error: FetchError = .final(.internal, "MIDDLEWARE", "a middleware failed: \(cause)")
         error.isRetryable =
             (cause as? FetchError)?.isRetryable ?? (cause as? FetchStatusError)?.isRetryable ?? false
+        error.underlying = cause
         return error
     }
 

@@ -46,6 +46,12 @@ public enum FetchErrorKind: String, Sendable, CaseIterable {
 
 /// Why a fetch failed.
 public struct FetchError: Error, Sendable, Equatable, CustomStringConvertible {
+    private struct Wrapped: Equatable {
+        var error: (any Error)?
+
+        static func == (left: Wrapped, right: Wrapped) -> Bool { true }
+    }
+
     /// The category used by policies, metrics and dead letters.
     public var kind: FetchErrorKind
     /// The error's name in the error table, for example `TLS_EXPIRED`.
@@ -57,6 +63,13 @@ public struct FetchError: Error, Sendable, Equatable, CustomStringConvertible {
     /// What the fetch core knows of a timeout beyond its code.
     package var isOverloaded: Bool = false
     var isProxyUnreachable: Bool = false
+    private var wrapped: Wrapped = Wrapped()
+
+    /// The error of a middleware or a transport that this one reports. `==` ignores it.
+    public var underlying: (any Error)? {
+        get { wrapped.error }
+        set { wrapped.error = newValue }
+    }
 
     /// Creates an error.
     public init(kind: FetchErrorKind, code: String, message: String, isRetryable: Bool) {

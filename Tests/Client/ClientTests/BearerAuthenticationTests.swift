@@ -100,6 +100,7 @@ struct BearerAuthenticationTests {
         let error = try await failure { try await client.get(url) }
         #expect(error.code == "MIDDLEWARE")
         #expect(error.isRetryable == (status == 503))
+        #expect((error.underlying as? FetchStatusError)?.status == status)
         #expect(try await client.get(url).status == 200)
     }
 

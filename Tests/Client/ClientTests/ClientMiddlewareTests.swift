@@ -80,6 +80,7 @@ struct ClientMiddlewareTests {
         let error = try await failure { try await client(failing).post(url, retry: .anyMethod) }
         #expect(error.code == "MIDDLEWARE")
         #expect(error.isRetryable)
+        #expect(error.underlying as? FetchError == refused)
         let large = FetchClient.Body.once(sequence([noise(2 << 20)]))
         #expect(try await failure { try await client(tokens).post(url, body: large) }.code == "MIDDLEWARE")
         #expect(mock.requests.count == 2)

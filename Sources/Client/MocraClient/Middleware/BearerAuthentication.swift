@@ -10,7 +10,7 @@ internal import Synchronization
 /// All calls that need a new token share one refresh, and each waits for it until its own deadline. After a
 /// 401, an attempt is sent once more with a newer token. A request for another origin, or with an
 /// `Authorization` header of its own, passes unchanged.
-/// - Errors: `MIDDLEWARE` if the refresh throws. The next call then refreshes again.
+/// - Errors: `MIDDLEWARE`, with the refresh's error as `underlying`. The next call then refreshes again.
 /// - Isolation: any task, any number of them at once. Several clients can share one.
 public final class BearerAuthentication: FetchMiddleware {
     /// An access token.

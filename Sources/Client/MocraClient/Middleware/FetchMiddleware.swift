@@ -5,7 +5,7 @@
 public protocol FetchMiddleware: Sendable {
     /// Sends the attempt, once or several times in turn, and returns one of the replies.
     /// - Errors: the last error of `send()` is handled as usual. Any other ends the call with the code
-    ///   `MIDDLEWARE`.
+    ///   `MIDDLEWARE`, and is its `underlying` error.
     func intercept(_ attempt: FetchClient.Attempt) async throws -> FetchClient.Reply
 }
 
