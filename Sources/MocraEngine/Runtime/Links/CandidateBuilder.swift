@@ -33,7 +33,7 @@ final class CandidateBuilder: Sendable {
         self.filteredLane = filteredLane
         laneCount = context.limits.laneCount
         ordering = context.linkOrdering.withLock { $0 }
-        keepsBytes = LinkShortcuts(context).arePossible
+        keepsBytes = LinkBypass(context).isPossible
     }
 
     /// The candidates for a page's requests and links.

@@ -12,7 +12,7 @@ final class OutsideLinks {
     private let host: UInt64
     private let source: WaitingLinks.Source
     private let budgets: AdmissionRules
-    private let shortcuts: LinkShortcuts
+    private let bypass: LinkBypass
     private let intake: SieveMachine.Intake
     private let frontier: FrontierStore
     private let shards: ShardMap?
@@ -22,8 +22,8 @@ final class OutsideLinks {
     init?(_ attempt: Attempt, _ durable: DurableRun, _ context: RunContext, _ window: inout LaneFrontier) {
         let frontier = durable.frontier
         intake = durable.sieve.intake
-        shortcuts = LinkShortcuts(context)
-        guard intake != .nothing, shortcuts.letsLinksWait(of: attempt, frontier) else { return nil }
+        bypass = LinkBypass(context)
+        guard intake != .nothing, bypass.letsLinksWait(of: attempt, frontier) else { return nil }
         page = RequestSource(attempt.entry)
         url = attempt.page.request.url
         host = frontier.layout.hostKey(of: attempt.page.request.url)
@@ -49,7 +49,7 @@ final class OutsideLinks {
         let vote = URLFingerprint(high: identity.high ^ (source.voter | 1), low: identity.low ^ source.voter)
         if seen.recordOrDrop(vote, depth: depth, isRefused: refusal != nil) { return .isDuplicate }
         let shard = shards.flatMap { $0.shard(ofHostKey: key) == $0.own ? nil : $0.shard(ofHostKey: key) }
-        guard shortcuts.letsLinkWait(refusal: refusal, isRemote: shard != nil, intake) else {
+        guard bypass.letsLinkWait(refusal: refusal, isRemote: shard != nil, intake) else {
             return .isAdmittedNow
         }
         drafts[draftIndex(for: shard)].add(

@@ -1,18 +1,18 @@
 import MocraFastPath
 import Synchronization
 
-/// Decides which links may skip the work of a full request. Everything that turns a shortcut off is here.
+/// Decides which links may skip the work of a full request. Everything that turns a bypass off is here.
 ///
-/// Neither shortcut changes what `LinkRules` says of a link:
+/// Neither bypass changes what `LinkRules` says of a link:
 /// - A page's links to its own host stay bytes until they are fetched (`PlainLinks`).
 /// - Its links to other hosts wait for a batch (`OutsideLinks`).
-struct LinkShortcuts: Sendable {
+struct LinkBypass: Sendable {
     private let context: RunContext
 
     init(_ context: RunContext) { self.context = context }
 
     /// Both need a store to deduplicate their links, and priorities need a parsed URL.
-    var arePossible: Bool {
+    var isPossible: Bool {
         context.durable != nil && context.linkOrdering.withLock { $0.defaultPriority == nil }
     }
 
@@ -20,7 +20,7 @@ struct LinkShortcuts: Sendable {
     func letsLinksWait(of page: Attempt, _ frontier: FrontierStore) -> Bool {
         let module = context.modules[page.module]
         // Stores of earlier formats have no batches, and links to an absent store shard are parked singly.
-        return arePossible && frontier.seen.layout == .indexed && frontier.absent.isEmpty
+        return isPossible && frontier.seen.layout == .indexed && frontier.absent.isEmpty
             // A stream's tasks have deadlines, and a continuous recrawl has due times.
             && !context.plan.isStanding && module.changes?.revisit == nil
             // The trap guard wants to hear which links of a repetitive page are new.
