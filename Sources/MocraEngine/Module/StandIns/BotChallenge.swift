@@ -6,7 +6,8 @@ enum BotChallenge {
     private static let marks = [
         "cf-mitigated", "x-vercel-mitigated", "x-amzn-waf-action", "sg-captcha", "cf-chl-bypass",
     ]
-    /// Headers that such services also set on the site's own responses, so they count only on a refusal.
+    /// Headers that such services also set on the site's own responses, so they count only on a short
+    /// refusal.
     private static let refusalMarks = ["x-datadome", "x-dd-b", "x-iinfo", "x-sucuri-block", "x-kpsdk-ct"]
     private static let refusingServers = ["akamaighost", "ddos-guard"]
     /// LinkedIn's status for robots.
@@ -57,7 +58,10 @@ enum BotChallenge {
         if response.status == deniedStatus { return true }
         for name in marks where response.header(name) != nil { return true }
         guard response.status == 403 else { return false }
-        for name in refusalMarks where response.header(name) != nil { return true }
-        return refusingServers.contains(response.header("server")?.lowercased() ?? "")
+        var isMarked: Bool = refusingServers.contains(response.header("server")?.lowercased() ?? "")
+        for name in refusalMarks where response.header(name) != nil { isMarked = true }
+        // The site's own refusal has its menu or an explanation.
+        return isMarked && StubPage(response, textBytesMax: textBytesMax) != nil
+            && (!response.isHTML || response.document.css("a[href]").count <= linksMax)
     }
 }
