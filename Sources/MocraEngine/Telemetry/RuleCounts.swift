@@ -84,6 +84,8 @@ enum RuleEvidence: String {
     case readPages = "read_pages"
     case triedSelectors = "tried_selectors"
     case matchedSelectors = "matched_selectors"
+    /// The responses with a 2xx status that were no page, while the run held back its output.
+    case notPages = "not_pages"
     case mayBeEmpty = "may_be_empty"
     case hasPurpose = "has_purpose"
 }

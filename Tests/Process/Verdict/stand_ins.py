@@ -180,3 +180,30 @@ def test_many_inputs_that_end_at_one_url_are_named_but_repeated_inputs_are_not(l
     [warning] = listed(lab, site, pages)[1]["warnings"]
     assert (warning["subject"], warning["count"]) == (site.url + "/start", 5)
     assert not listed(lab, site, ["/0", "/1"] * 5)[1]["warnings"]
+
+
+@pytest.mark.parametrize("seed", ["/check", "/private", "/forward"])
+def test_a_stand_in_does_not_replace_the_earlier_output(lab, seed):
+    pages = {
+        "/check": CHECKS["/title"],
+        "/private": redirect("/login?next=/private"),
+        "/login?next=/private": LOGIN,
+        "/forward": Reply('<meta http-equiv="refresh" content="0; url=/check">'),
+    }
+    (lab.directory / "rows.jsonl").write_text("yesterday\n")
+    done = run(lab, "crawl", Site(lab, pages).url + seed, *FAST, "-o", "rows.jsonl", code=1)
+    assert "output_kept" in done.stderr
+    assert (lab.directory / "rows.jsonl").read_text() == "yesterday\n"
+
+
+def test_a_sites_own_refusal_behind_a_proxy_is_no_bot_check(lab):
+    menu = "".join(f'<a href="/#{number}">Part {number}</a>' for number in range(12))
+    proxy = {"X-Iinfo": "1-2-3"}
+    pages = {
+        "/": links("/members", "/blocked"),
+        "/members": Reply(f"{menu}<h1>For members</h1>", status=403, headers=proxy),
+        "/blocked": Reply("<h1>Request unsuccessful</h1>", status=403, headers=proxy),
+    }
+    items, _ = crawl(lab, Site(lab, pages))
+    assert items["/members"]["error"] == "http_4xx"
+    assert items["/blocked"]["error"] == "stand_in"

@@ -18,7 +18,6 @@ final class OutputHold: Sendable {
         var phase: Phase = .holding
         var postponed: [Start] = []
         var postponedBytes: Int = 0
-        var sitemaps: Int = 0
         var flush: Task<SinkError?, Never>?
         var waiter: CheckedContinuation<Bool, Never>?
     }
@@ -77,17 +76,14 @@ final class OutputHold: Sendable {
 
     func release() { leave(for: .released) }
 
-    /// Counts a sitemap or its robots.txt, which the run counts as a success although it is no page.
-    func countSitemap() { state.withLock { $0.sitemaps += 1 } }
-
     /// Called once the lanes have closed. Releases the hold if the run had a success, and waits for the
     /// postponed writes. `progress` also counts the successes of earlier processes, and items that came from
     /// no page.
     func end(_ progress: RunProgress, _ modules: [CompiledModule]) async -> SinkError? {
         let counters = progress.counters
         let hasData = counters.items > 0 && !modules.allSatisfy(\.listsPages)
-        let sitemaps: Int = state.withLock { $0.sitemaps }
-        leave(for: counters.statusClasses[2] > sitemaps || hasData ? .released : .keepsFiles)
+        let notPages: Int = counters.rules[.notPages].matched
+        leave(for: counters.statusClasses[2] > notPages || hasData ? .released : .keepsFiles)
         return await state.withLock { $0.flush }?.value
     }
 

@@ -21,36 +21,45 @@ final class OutputHoldStage: Feature, ResponseStage, VerdictStage {
     }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-        guard hold.isHolding else { return .next }
-        let module = modules[attempt.module]
-        let type = module.nodes[attempt.page.nodeIndex].type
-        if type == ObjectIdentifier(SiteRobots.self) || type == ObjectIdentifier(SiteSitemap.self)
-            || type == ObjectIdentifier(DeclaredSitemap.self)
+        // The next pass of a recrawl does not report these again.
+        if hold.isHolding, modules[attempt.module].changes != nil, [304, 404, 410].contains(response.status),
+            !readsSitemaps(attempt)
         {
-            if response.isSuccess { hold.countSitemap() }
-            return .next
+            hold.release()
         }
-        // Any status is a result for a list. So are 304, 404 and 410 in a recrawl, whose next pass does not
-        // report them again.
-        let status: Int = response.status
-        let isResult: Bool = status == 304 || status == 404 || status == 410
-        if response.isSuccess || module.isList || module.changes != nil && isResult { hold.release() }
         return .next
     }
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
         guard hold.isHolding, case .commit = verdict else { return verdict }
-        // A module that makes an item of a failure means it as data.
-        if !attempt.output.items.isEmpty, !modules[attempt.module].listsPages {
+        if isSuccess(attempt) {
             hold.release()
             return verdict
         }
+        if 200..<300 ~= attempt.record.status { attempt.ruleCounts.append(RuleCount(.notPages)) }
         let stored = outbox?.progress.map(\.waitingBytes).max() ?? 0
         guard stored + hold.postponedBytes > Self.heldBytesMax else { return verdict }
         let reason =
             "it has earlier output, and the first \(HumanText.bytes(Self.heldBytesMax)) of this crawl are all"
             + " failures; move the file away, or choose another output"
         return .failRun(.sink(.cannotWrite(path: hold.files[0], reason: reason)))
+    }
+
+    private func isSuccess(_ attempt: Attempt) -> Bool {
+        let module: CompiledModule = modules[attempt.module]
+        // A module that makes an item of a failure means it as data.
+        if !attempt.output.items.isEmpty, !module.listsPages { return true }
+        guard attempt.notes[.standIn] == nil, !readsSitemaps(attempt) else { return false }
+        // Any final status is a result for a list.
+        if module.isList { return attempt.record.status != 0 && attempt.next == nil }
+        if case .redirect = attempt.decision { return false }
+        return 200..<300 ~= attempt.record.status
+    }
+
+    private func readsSitemaps(_ attempt: Attempt) -> Bool {
+        let type: ObjectIdentifier = modules[attempt.module].nodes[attempt.page.nodeIndex].type
+        return type == ObjectIdentifier(SiteRobots.self) || type == ObjectIdentifier(SiteSitemap.self)
+            || type == ObjectIdentifier(DeclaredSitemap.self)
     }
 
     func report(to progress: inout RunProgress) {
