@@ -282,9 +282,13 @@ let package = Package(
 
         // MARK: MocraEngine
 
-        // Modules, scheduling and commits.
+        // The frontier, lanes, pipeline, commits and stored state. It cannot import a feature.
         .target(
-            name: "MocraEngine", dependencies: ["MocraConfiguration", "COpenSSL", deque, heap],
+            name: "MocraCore", dependencies: ["MocraConfiguration", deque, heap],
+            path: "Sources/MocraEngine/Core", swiftSettings: swiftSettings),
+        // The features: stages, built-in and declared modules, and the `Engine` that puts them together.
+        .target(
+            name: "MocraEngine", dependencies: ["MocraCore", "COpenSSL", deque, heap], exclude: ["Core"],
             swiftSettings: swiftSettings),
 
         // MARK: Workers

@@ -1,2 +1,2 @@
 // `import MocraEngine` offers the public API of all layers below it.
-@_exported public import MocraConfiguration
+@_exported public import MocraCore

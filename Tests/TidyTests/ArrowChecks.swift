@@ -140,6 +140,7 @@ enum ArrowChecks {
         ImportRule(
             module: "ArgumentParser", within: ["Sources", "Tests"],
             only: commands + ["Sources/mocra-bench", "Sources/Commands/MocraCrawlCommand"]),
+        ImportRule(module: "MocraCore", within: ["Sources"], only: ["Sources/MocraEngine"]),
         ImportRule(module: "MocraEngine", within: ["Sources"], only: aboveEngine),
         ImportRule(module: "MocraNode", within: ["Sources"], only: ["Sources/Commands/mocra"]),
         ImportRule(module: "MocraBrokers", within: ["Sources"], only: aboveEngine),

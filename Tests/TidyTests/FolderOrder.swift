@@ -1,21 +1,20 @@
-/// Inside `MocraEngine`, a folder may use only the types of the folders before it. References are found by
+/// In the engine, a folder may use only the types of the folders before it. References are found by
 /// type name, so the check misses members that an extension in a later folder adds.
 enum FolderOrder {
     static let rule = "folder order"
     static let root = "Sources/MocraEngine/"
 
-    /// "." stands for the files directly in the target.
-    static let folders = [
-        "Support", "Frontier", "Cache", "Telemetry", "Fetching", "Module", "Declared", "DeadLetter",
-        "Journal",
-        "RunState", "Runtime", "Stages", ".", "Scheduling", "Testing",
-    ]
+    /// "Core" and "." stand for the files directly in the two targets.
+    static let folders =
+        ["Support", "Frontier", "Cache", "Telemetry", "Fetching", "Module", "DeadLetter", "Journal"]
+        .map { "Core/" + $0 } + ["Core/RunState", "Core/Runtime", "Core"]
+        + ["Module", "Declared", "Reports", "Stages", ".", "Scheduling", "Testing"]
 
     /// The upward references that remain, as "File: Type". Do not add to this list.
     static let exceptions: Set = [
         "CompiledModule: OpenJoin", "CompiledModule: StoredStepInput", "CrawlEvent: Approval",
         "ResponseCache: EngineError", "RunCounters: FetchRecord", "RunCounters: StoredCounts",
-        "RunCounters: Tally", "SiteSitemaps: FetchRecord", "TaskStart: StoredStepInput",
+        "RunCounters: Tally", "TaskStart: StoredStepInput",
     ]
 
     private static let keywords: Set = [
@@ -28,7 +27,8 @@ enum FolderOrder {
         var ranks: [String: Int] = [:]
         for source in sources where source.path.hasPrefix(root) {
             let parts = source.path.dropFirst(root.count).split(separator: "/")
-            guard let rank = folders.firstIndex(of: parts.count > 1 ? String(parts[0]) : ".") else {
+            let folder = parts.dropLast().prefix(parts[0] == "Core" ? 2 : 1).joined(separator: "/")
+            guard let rank = folders.firstIndex(of: folder.isEmpty ? "." : folder) else {
                 violations.append(source.violation(0, rule, "add this file's folder to FolderOrder.folders"))
                 continue
             }

@@ -40,7 +40,7 @@ import Testing
     private static let leaseEnds = ["putBack", "finish", "bury", "refuse", "retry"].map { "frontier.\($0)(" }
 
     private static func faults(_ source: SourceText) -> [Violation] {
-        let path = source.path.dropFirst(root.count)
+        let path = source.path.dropFirst(root.count).trimmingPrefix("Core/")
         return source.violations("page path", in: source.code) { line in
             if core.contains(where: path.hasPrefix),
                 let word = featureWords.first(
@@ -70,7 +70,7 @@ import Testing
     }
 
     private static func listLines(_ source: SourceText) -> [Violation] {
-        let parts = source.path.dropFirst(root.count).split(separator: "/")
+        let parts = source.path.dropFirst(root.count).trimmingPrefix("Core/").split(separator: "/")
         guard ["Runtime", "Frontier"].contains(parts[0]) || parts[0] == "RunState" && parts.count == 2 else {
             return []
         }
@@ -92,7 +92,7 @@ import Testing
     @Test("the source files that process every page refer to no optional feature")
     func featuresStayOutOfThePagePath() throws {
         let paths = try Repository.paths().filter { $0.hasPrefix(Self.root) }
-        for file in Self.core { #expect(paths.contains(Self.root + file + ".swift")) }
+        for file in Self.core { #expect(paths.contains(Self.root + "Core/" + file + ".swift")) }
         for path in paths {
             for fault in Self.faults(SourceText(path: path, text: try Repository.text(path))) {
                 Issue.record("\(fault)")

@@ -211,7 +211,8 @@ struct Planted: Sendable, CustomTestStringConvertible {
             Planted(machine, "let now = ContinuousClock.now", "machine"),
             Planted(machine, "let now = Date()", "machine"),
             Planted(machine, "let now = LoopInstant.now()", "machine"),
-            Planted("Sources/MocraEngine/Runtime/Lane.swift", "frontier.hosts[host].served = 1", "machine"),
+            Planted(
+                "Sources/MocraEngine/Core/Runtime/Lane.swift", "frontier.hosts[host].served = 1", "machine"),
             Planted(machine, "let n = read(file, bytes, 3)", "machine"),
             Planted(machine, "let n = unsafe write(file, bytes, 3)", "machine"),
             Planted(machine, "let n = Int.random(in: 0..<3)", "machine"),

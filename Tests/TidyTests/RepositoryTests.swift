@@ -40,9 +40,9 @@ import Testing
 
     @Test func theSourceLintReportsAReferenceToATypeInAHigherLayer() {
         let low = SourceText(
-            path: FolderOrder.root + "Frontier/Low.swift", text: "struct Low { let high: High }\n")
+            path: FolderOrder.root + "Core/Frontier/Low.swift", text: "struct Low { let high: High }\n")
         let high = SourceText(
-            path: FolderOrder.root + "Runtime/High.swift", text: "struct High { let low: Low }\n")
+            path: FolderOrder.root + "Core/Runtime/High.swift", text: "struct High { let low: Low }\n")
         #expect(FolderOrder.check([low, high], exceptions: []).map(\.path) == [low.path])
         #expect(FolderOrder.check([low, high], exceptions: ["Low: High"]).isEmpty)
         #expect(FolderOrder.check([high], exceptions: ["Low: High"]).count == 1)

@@ -77,7 +77,7 @@ struct DeclaredFiles: Sendable {
         let isPage: Bool =
             link.href == request.notes[pageNote]
             || FileName(link, type: nil, disposition: nil).impliedType?.isHTML == true
-        return !isPage || StandIn.isSuggested(byRedirectOf: link, to: request.url)
+        return !isPage || GateURL.isSuggested(byRedirectOf: link, to: request.url)
     }
 
     /// The workflow with this step, if any of its nodes needs it.

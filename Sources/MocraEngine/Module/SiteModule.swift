@@ -111,7 +111,7 @@ public struct SiteModule: Module {
 }
 
 extension SiteModule: SeededModule {
-    var taskRules: TaskRules {
+    package var taskRules: TaskRules {
         var rules = TaskRules(seeds: { starts }, keptInScope: listsHosts ? nil : [])
         rules.requests = { [pages = rules.requests] urls, step in
             try pages(urls, step)

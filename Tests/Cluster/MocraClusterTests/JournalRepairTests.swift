@@ -3,6 +3,7 @@ import Synchronization
 import Testing
 
 @testable import MocraCluster
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite struct JournalRepairTests {

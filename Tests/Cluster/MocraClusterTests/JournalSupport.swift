@@ -2,6 +2,7 @@ import MocraFastPath
 import Synchronization
 import TestSupport
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// An in-memory broker partition, with fault injection.

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import MocraCluster
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite struct PageBudgetTests {

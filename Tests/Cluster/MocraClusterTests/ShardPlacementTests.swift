@@ -2,6 +2,7 @@ import MocraRaft
 import Testing
 
 @testable import MocraCluster
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite struct ShardPlacementTests {

@@ -2,6 +2,7 @@ import MocraFastPath
 import MocraRaft
 
 @testable import MocraCluster
+@testable import MocraCore
 @testable import MocraEngine
 
 /// One crawl on simulated nodes, with the real control state, journals, frontier, outbox and termination

@@ -1,6 +1,7 @@
 import MocraFastPath
 
 @testable import MocraCluster
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A web whose page N links to pages 2N+1 and 2N+2, and to one more that other pages link to as well.

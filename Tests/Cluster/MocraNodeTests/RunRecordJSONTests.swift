@@ -2,6 +2,7 @@ import Foundation
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 @testable import MocraNode
 

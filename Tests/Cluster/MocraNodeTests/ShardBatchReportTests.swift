@@ -3,6 +3,7 @@ import MocraCluster
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 @testable import MocraNode
 

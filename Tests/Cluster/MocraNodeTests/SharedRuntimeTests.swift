@@ -3,6 +3,7 @@ import TestSupport
 import Testing
 
 @testable import MocraBackup
+@testable import MocraCore
 @testable import MocraEngine
 @testable import MocraNode
 

@@ -3,6 +3,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// Increments a shared-cache counter in each of its async hooks, and emits the current count.

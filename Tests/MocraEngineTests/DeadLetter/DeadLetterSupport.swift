@@ -3,6 +3,7 @@
 import MocraFastPath
 import TestSupport
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A dead letter with every field set.

@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import MocraConfiguration
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("Declared modules", .timeLimit(.minutes(5)))

@@ -1,6 +1,7 @@
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("Numbers and dates that depend on a page's markup")

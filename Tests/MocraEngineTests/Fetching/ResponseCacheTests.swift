@@ -5,6 +5,7 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("Response cache", .timeLimit(.minutes(3)))

@@ -3,6 +3,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("WebSocket downloader", .timeLimit(.minutes(5)))

@@ -3,6 +3,7 @@
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A host that gets one request at a time. `askedMs` is its base delay, which the machine may lengthen.

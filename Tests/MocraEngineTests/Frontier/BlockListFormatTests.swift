@@ -1,6 +1,7 @@
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("Block list formats")

@@ -3,6 +3,7 @@
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A frontier with a virtual clock, and shorthands for its events.

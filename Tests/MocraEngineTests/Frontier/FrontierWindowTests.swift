@@ -5,6 +5,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// Wraps the machine in a class, because `#expect` cannot call a mutating method.

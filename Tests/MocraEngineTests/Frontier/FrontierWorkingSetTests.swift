@@ -3,6 +3,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A lane on virtual time, with workers, an LRU connection pool and a CPU that handles one page at a time.

@@ -3,6 +3,7 @@
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 private let silence = FetchFailure(kind: .timeoutConnect, message: "no connection", isRetryable: true)

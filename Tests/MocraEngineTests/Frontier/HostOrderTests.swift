@@ -2,6 +2,7 @@
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("Orders for a host")

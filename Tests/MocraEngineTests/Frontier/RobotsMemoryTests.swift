@@ -4,6 +4,7 @@
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("robots.txt through time")

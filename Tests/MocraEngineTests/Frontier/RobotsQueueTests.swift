@@ -4,6 +4,7 @@
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("The queue of robots.txt fetches")

@@ -3,6 +3,7 @@
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A host whose pages are fetched unless the guard blocks them. Each page's parent has the same URL pattern,

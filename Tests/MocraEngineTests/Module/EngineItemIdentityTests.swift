@@ -2,6 +2,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// Sends equal unfiltered requests from a stream, a page, step inputs, a join and a step without input.

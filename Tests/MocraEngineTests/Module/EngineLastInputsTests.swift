@@ -3,6 +3,7 @@ import MocraFastPath
 import Synchronization
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite struct EngineLastInputsTests {

@@ -4,6 +4,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// Visits numbered pages of one host, all at once.

@@ -5,6 +5,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("Engine: sitemaps", .timeLimit(.minutes(10)))

@@ -1,6 +1,7 @@
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("Reusing a page's reading in a recrawl")

@@ -4,6 +4,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 @testable import MocraExtraction
 @testable import MocraModel

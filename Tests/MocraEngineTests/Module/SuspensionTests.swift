@@ -4,6 +4,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A module that asks for approval of each order in a list, and ends with a report.

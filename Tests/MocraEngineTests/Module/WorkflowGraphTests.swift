@@ -3,6 +3,7 @@
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 private struct Part<Marker>: Node {

@@ -4,6 +4,7 @@ import MocraFastPath
 import Synchronization
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 private struct Step<Marker: Codable & Sendable>: Node {

@@ -3,6 +3,7 @@ import HeapModule
 import MocraFastPath
 import TestSupport
 
+@testable import MocraCore
 @testable import MocraEngine
 @testable import MocraModel
 

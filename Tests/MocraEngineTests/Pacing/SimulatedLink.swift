@@ -1,6 +1,7 @@
 import CMocraIO
 import MocraFastPath
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A link that the bodies share equally, behind a router that queues 100 ms, and the window that it informs.

@@ -1,5 +1,6 @@
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("The pace at simulated sites")

@@ -5,6 +5,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("Engine: a run that is kept", .timeLimit(.minutes(10)))

@@ -5,6 +5,7 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A module whose list step leads to a detail step. `hasDetail: false` models a version without that step.

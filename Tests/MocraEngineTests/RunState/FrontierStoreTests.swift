@@ -4,6 +4,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("Frontier: seen-set of a kept run")

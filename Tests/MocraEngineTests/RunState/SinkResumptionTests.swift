@@ -3,6 +3,7 @@
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 @testable import MocraSinks
 

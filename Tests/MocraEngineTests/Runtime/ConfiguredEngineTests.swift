@@ -2,6 +2,7 @@ import MocraFastPath
 import Testing
 
 @testable import MocraConfiguration
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("How the engine uses its configuration")

@@ -5,6 +5,7 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A spider for an endless site, where every page links to two more.

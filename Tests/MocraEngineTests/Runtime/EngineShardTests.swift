@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import MocraBackup
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("Engine: partitions and shards", .timeLimit(.minutes(10)))

@@ -5,6 +5,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A spider that throws on every page that contains "changed".

@@ -3,6 +3,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// Crawls webs with more hosts than a lane has memory for, so that links stay bytes or wait for batches.

@@ -2,6 +2,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("The loops that runs share")

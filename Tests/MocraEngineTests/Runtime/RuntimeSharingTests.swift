@@ -2,6 +2,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A runtime whose runs reach `h0.test` to `h9.test` at 127.0.0.1.

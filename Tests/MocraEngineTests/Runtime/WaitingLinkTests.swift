@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import MocraBackup
+@testable import MocraCore
 @testable import MocraEngine
 
 /// Crawls a web with more hosts than a lane has memory for, so that links wait for batches.

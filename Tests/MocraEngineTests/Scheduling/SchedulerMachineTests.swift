@@ -3,6 +3,7 @@
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A scheduler with one clock, which only the test moves.

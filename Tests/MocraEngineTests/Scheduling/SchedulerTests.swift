@@ -6,6 +6,7 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A scheduler that starts a crawl every second, and records its events.

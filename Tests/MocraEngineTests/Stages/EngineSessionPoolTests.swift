@@ -5,6 +5,7 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A server that gives each new visitor a cookie, and rejects that visitor after `patience` pages.

@@ -3,6 +3,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// Signs each attempt, drops requests for /private, refuses empty pages, and changes items.

@@ -1,6 +1,7 @@
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A scraper with one step, for the tests of single decisions.

@@ -1,6 +1,7 @@
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// Tests the signs of JavaScript content that `auto` rendering checks on every page.

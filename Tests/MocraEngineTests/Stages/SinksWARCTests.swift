@@ -5,6 +5,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 @testable import MocraModel
 @testable import MocraSinks

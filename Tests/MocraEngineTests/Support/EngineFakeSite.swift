@@ -3,6 +3,7 @@
 import MocraFastPath
 import Synchronization
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A scripted response.

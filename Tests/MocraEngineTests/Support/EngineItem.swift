@@ -3,6 +3,7 @@
 import Foundation
 import MocraFastPath
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A line of the output.

@@ -3,6 +3,7 @@
 import Foundation
 import TestSupport
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// The kind of store that the tests run on, or nil for no store.

@@ -1,6 +1,7 @@
 import MocraFastPath
 import TestSupport
 
+@testable import MocraCore
 @testable import MocraEngine
 
 /// A network sink whose server is a closure.

@@ -1,6 +1,7 @@
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 @testable import MocraSupport
 

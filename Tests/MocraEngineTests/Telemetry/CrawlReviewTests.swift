@@ -4,6 +4,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("Warnings, session ids and legacy defaults")

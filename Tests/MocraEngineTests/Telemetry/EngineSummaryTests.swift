@@ -4,6 +4,7 @@ import Foundation
 import MocraFastPath
 import Testing
 
+@testable import MocraCore
 @testable import MocraEngine
 
 @Suite("Summary and progress")

@@ -63,7 +63,7 @@ package struct ListModule: Module {
 }
 
 extension ListModule: SeededModule {
-    var taskRules: TaskRules { TaskRules(streamedSeeds: inputs) }
+    package var taskRules: TaskRules { TaskRules(streamedSeeds: inputs) }
 }
 
 /// Extracts what a page adds to its row.

@@ -9,9 +9,6 @@ enum StandIn: Sendable {
     private static let consentTitles: [UInt64] = ["Before you continue", "DPG Media Privacy Gate"].map {
         PageOpening(title: $0).titleStart
     }
-    private static let consentWords: [String] = [
-        "consent", "cookiewall", "cookie-wall", "cookie_wall", "privacy-gate", "privacygate", "zustimmung",
-    ]
     /// A page with more visible bytes may be an article with a cookie banner.
     private static let consentBytesMax: Int = 3_000
     private static let mainPartsMax: Int = 4
@@ -56,29 +53,14 @@ enum StandIn: Sendable {
                 : "answer it in a browser, and pass its cookies with --cookie-file")
     }
 
-    /// Whether a redirect's URLs alone show that it leads to a login or a consent form.
-    static func isSuggested(byRedirectOf source: WebURL, to url: WebURL) -> Bool {
-        guard source.path != url.path || source.isElsewhere(url) else { return false }
-        return LoginForm.isLoginURL(url) && !LoginForm.isLoginURL(source)
-            || isConsentService(url, for: source)
-    }
-
-    /// Whether a redirect's URLs alone show that it leads to a consent form, and not to a page about consent.
-    static func isConsentService(_ url: WebURL, for source: WebURL) -> Bool {
-        guard namesConsent(url), !namesConsent(source) else { return false }
-        let isOwnHost: Bool =
-            consentWords.contains(String(url.host.prefix { $0 != "." })) && url.host != url.registrableDomain
-        return isOwnHost || leadsBack(url, to: source)
-    }
-
     private static func isConsentWall(_ response: borrowing Response, _ opening: PageOpening) -> Bool {
         var textBytesMax: Int = consentBytesMax
         if let source = response.redirectChain.first,
             source.path != response.url.path || source.isElsewhere(response.url),
-            namesConsent(response.url), !namesConsent(source)
+            GateURL.namesConsent(response.url), !GateURL.namesConsent(source)
         {
             // The list of a form's partners can have any length.
-            if leadsBack(response.url, to: source) { textBytesMax = .max }
+            if GateURL.leadsBack(response.url, to: source) { textBytesMax = .max }
         } else if !consentTitles.contains(opening.titleStart) {
             return false
         }
@@ -104,30 +86,9 @@ enum StandIn: Sendable {
             source.requestTarget != url.requestTarget || source.isElsewhere(url),
             // Other pages of a site may link to the same URL, unless it says where to return.
             response.parent == nil || url.query != nil,
-            LoginForm.isLoginURL(url) || leadsBack(url, to: source), !LoginForm.isLoginURL(source)
+            LoginForm.isLoginURL(url) || GateURL.leadsBack(url, to: source), !LoginForm.isLoginURL(source)
         else { return false }
         return LoginForm.passwordField(of: response) != nil
-    }
-
-    private static func namesConsent(_ url: WebURL) -> Bool {
-        let place: String = (url.host.prefix { $0 != "." } + url.path).lowercased()
-        return consentWords.contains(where: place.contains)
-    }
-
-    /// Whether a parameter of `url` has the address of the requested page.
-    private static func leadsBack(_ url: WebURL, to source: WebURL) -> Bool {
-        guard url.query != nil else { return false }
-        let wanted: Substring = source.path == "/" ? source.host : source.path
-        return url.queryParameters.contains {
-            $0.value.contains(wanted) || $0.value.formDecoded.contains(wanted)
-        }
-    }
-}
-
-extension WebURL {
-    /// Whether the hosts differ by more than `www.`.
-    func isElsewhere(_ other: WebURL) -> Bool {
-        host != other.host && host.trimmingPrefix("www.") != other.host.trimmingPrefix("www.")
     }
 }
 

@@ -37,7 +37,7 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
                 stage.isWatched(attempt), case let links = stage.context.urlRules.links, !links.takesOneHop,
                 !links.hasInScope(target, module: attempt.module),
                 links.linkedFiles?.showsWantedFile(target) != true,
-                StandIn.isConsentService(target, for: attempt.url)
+                GateURL.isConsentService(target, for: attempt.url)
             else { return .next }
             attempt.notes[.standIn] = .consentWall
             attempt.decision = .fail(StandIn.consentWall.failure, isDeadLetter: false)

@@ -1,0 +1,2 @@
+// `import MocraCore` offers the public API of all layers below it.
+@_exported public import MocraConfiguration

@@ -1,0 +1,81 @@
+import MocraFastPath
+import Synchronization
+
+/// A table that forgets the keys that were not used lately. It has two generations, and drops the older when
+/// the newer is full.
+package struct RecentTable<Value: Sendable>: Sendable {
+    private let generationMax: Int
+    private var young: [UInt64: Value] = [:]
+    private var old: [UInt64: Value] = [:]
+
+    package init(generationMax: Int) { self.generationMax = generationMax }
+
+    /// Reading does not count as a use.
+    package subscript(key: UInt64) -> Value? { young[key] ?? old[key] }
+
+    package mutating func update<Result>(
+        _ key: UInt64, default initial: @autoclosure () -> Value, _ change: (inout Value) -> Result
+    ) -> Result {
+        if let index = young.index(forKey: key) { return change(&young.values[index]) }
+        var value = old.removeValue(forKey: key) ?? initial()
+        if young.count >= generationMax { (old, young) = (young, [:]) }
+        defer { young[key] = value }
+        return change(&value)
+    }
+
+    mutating func removeAll() { (young, old) = ([:], [:]) }
+}
+
+/// A `RecentTable` for all lanes, in parts that each have their own lock. Keys must be hashes.
+package final class SharedRecentTable<Value: Sendable>: Sendable {
+    private final class Part: Sendable {
+        let table: Mutex<RecentTable<Value>>
+
+        init(generationMax: Int) { table = Mutex(RecentTable(generationMax: generationMax)) }
+    }
+
+    private let generationMax: Int
+    /// Each is made when it is first changed, since a short run uses few of them.
+    private let parts = InlineArray<16, AtomicLazyReference<Part>> { _ in AtomicLazyReference() }
+
+    package init(generationMax: Int) { self.generationMax = generationMax }
+
+    package subscript(key: UInt64) -> Value? { parts[Int(key >> 60)].load()?.table.withLock { $0[key] } }
+
+    package func update<Result: Sendable>(
+        _ key: UInt64, default initial: @autoclosure () -> Value, _ change: @Sendable (inout Value) -> Result
+    ) -> Result {
+        let index = Int(key >> 60)
+        let part = parts[index].load() ?? parts[index].storeIfNil(Part(generationMax: generationMax / 16))
+        return part.table.withLock { $0.update(key, default: initial(), change) }
+    }
+
+    package func removeAll() {
+        for index in parts.indices { parts[index].load()?.table.withLock { $0.removeAll() } }
+    }
+}
+
+extension Substring {
+    /// A hash that is the same in every process.
+    package var stableHash: UInt64 {
+        let bytes = utf8
+        return URLFingerprint(bytes.span).low
+    }
+}
+
+extension WebURL {
+    /// Identifies the registrable domain, or the host if it has none.
+    package var domainKey: UInt64 { (registrableDomain ?? host).stableHash }
+
+    /// As `domainKey`, for a host that came from a URL.
+    static func domainKey(ofHost host: Substring) -> UInt64 {
+        (try? WebURL("http://\(host)/"))?.domainKey ?? host.stableHash
+    }
+}
+
+extension WebURL {
+    /// The `stableHash` of a range of `href`.
+    func stableHash(of range: Range<Int>) -> UInt64 { withBytes(in: range) { URLFingerprint($0).low } }
+
+    package var hostHash: UInt64 { stableHash(of: hostRange) }
+}
