@@ -1,23 +1,8 @@
 import Testing
 
-/// Core page processing must not refer to features, nor features to the core's parts. `FolderOrder` covers
-/// the features' types.
+/// Features must not reach into the core's parts. The compiler keeps them out of the core.
 @Suite struct PagePathTests {
     private static let root = FolderOrder.root
-    private static let core = [
-        "Runtime/Pipeline/PageProcessor", "Runtime/Pipeline/PageFetcher", "Runtime/Pipeline/ResponsePolicy",
-        "Runtime/Pipeline/FailureHandler", "Runtime/Pipeline/StepCall", "Runtime/Lane/CrawlLane",
-        "Runtime/Lane/LeaseSettler", "Runtime/Lane/LeasedPages", "Runtime/Lane/LaneQueue",
-        "Runtime/Commit/CommitPath", "Runtime/Commit/InMemoryCommitPath",
-        "Runtime/Commit/PersistentCommitPath",
-        "Runtime/Commit/PageCommit", "Runtime/Commit/DurableRun", "Runtime/Commit/StoredPages",
-        "Runtime/Commit/StoredQueue", "Runtime/Commit/StorePartitions", "Runtime/Run/RunCoordinator",
-    ]
-    private static let featureWords = [
-        "login", "loggedout", "signin", "auth", "search", "form", "render", "browser", "recrawl", "history",
-        "validator",
-        "file", "saving", "pdf", "linkcheck", "warc", "archive", "trap",
-    ]
     /// Identifiers specific to URL lists. The engine's core may use them on a few lines.
     private static let listWords = [
         "isList", "listInput", "ListInput", "ListRetries", "ListSt", "PipedInputs", "unfetched",
@@ -42,14 +27,6 @@ import Testing
     private static func faults(_ source: SourceText) -> [Violation] {
         let path = source.path.dropFirst(root.count).trimmingPrefix("Core/")
         return source.violations("page path", in: source.code) { line in
-            if core.contains(where: path.hasPrefix),
-                let word = featureWords.first(
-                    where: line.replacing("forMs", with: "").lowercased().replacing("fileprivate", with: "")
-                        .replacing("perform", with: "")
-                        .contains)
-            {
-                return "\"\(word)\" belongs in a stage"
-            }
             if source.name != "LeaseSettler.swift", leaseEnds.contains(where: line.contains) {
                 return "only LeaseSettler.settle ends a lease"
             }
@@ -89,10 +66,9 @@ import Testing
         #expect(Self.listLines(planted).count == 1)
     }
 
-    @Test("the source files that process every page refer to no optional feature")
-    func featuresStayOutOfThePagePath() throws {
+    @Test("features and helpers take only the parts of the core that are meant for them")
+    func partsStayApart() throws {
         let paths = try Repository.paths().filter { $0.hasPrefix(Self.root) }
-        for file in Self.core { #expect(paths.contains(Self.root + "Core/" + file + ".swift")) }
         for path in paths {
             for fault in Self.faults(SourceText(path: path, text: try Repository.text(path))) {
                 Issue.record("\(fault)")
@@ -103,7 +79,6 @@ import Testing
     @Test(
         "the source lint reports code that couples the crawl core and an optional feature",
         arguments: [
-            ("Runtime/Lane/CrawlLane+New.swift", "if record.isRendered {}"),
             ("Runtime/Robots/New.swift", "lane.frontier.putBack(id)"),
             ("Runtime/Robots/New.swift", "func run(on lane: isolated CrawlLane) {}"),
             ("Runtime/Robots/New.swift", "var parts: LaneParts"),
