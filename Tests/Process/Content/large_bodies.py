@@ -237,10 +237,13 @@ def test_slow_downloads_leave_memory_for_other_sites(lab: Lab, output: str) -> N
     replies = [Reply(partial(download, n), "application/zip", length=12 * MIB) for n in range(8)]
     hosts = [Site(lab, {"/a.zip": reply}, f"127.0.1.{n + 1}") for n, reply in enumerate(replies)]
     seeds = [lab.serve(respond).base_url, *(host.url + "/a.zip" for host in hosts)]
-    process = start(lab, "crawl", *seeds, *FAST, "--no-state", output, "-o=items.jsonl")
+    patient = [f"--set=download_config.{name}_timeout_ms=120000" for name in ("idle", "first_byte")]
+    process = start(lab, "crawl", *seeds, *FAST, *patient, "--no-state", output, "-o=items.jsonl")
     wait_until("the last page", released.is_set)
     assert process.wait() == 0
     assert [item["bytes"] for item in read_items(lab.directory / "items.jsonl")].count(12 * MIB) == 8
+    # No download has timed out to make room. An archive's body takes two requests.
+    assert {host.paths.count("/a.zip") for host in hosts} == {1 if "save" in output else 2}
 
 
 @pytest.mark.sinks
