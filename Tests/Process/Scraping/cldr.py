@@ -16,8 +16,8 @@ from Scraping.rig import Case, Reply
 TAGS = """
     af am ar ar-EG ar-MA ar-SA az be bg bn bs ca cs cy da de de-AT de-CH el en en-AU en-CA en-DE en-GB en-IN
     en-US en-ZA es es-419 es-AR es-CL es-CO es-ES es-MX es-PE es-US et eu fa fi fil fr fr-CA fr-CH ga gl gu ha
-    he hi hr hu hy id is it it-CH ja ka kk km kn ko ky lo lt lv mk ml mn mr ms my nb ne nl nl-BE pa pl ps pt
-    pt-BR pt-PT ro ru si sk sl sq sr sr-Latn sv sw ta te th tr uk ur uz vi zh zh-Hant zh-TW zu
+    he hi hr hu hy id is it it-CH ja ka kk km kn ko ky lo lt luo lv mk ml mn mr ms my nb ne nl nl-BE pa pl ps
+    pt pt-BR pt-PT ro ru si sk sl sq sr sr-Latn sv sw ta te th tr uk ur uz vi yue zh zh-Hant zh-TW zu
 """.split()
 TYPES = {"number": "float", "integer": "int", "price": "float", "measurement": "float", "compact": "float"}
 TYPES |= {"date": "time", "time": "time"}

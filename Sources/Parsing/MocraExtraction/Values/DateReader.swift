@@ -21,7 +21,7 @@ package struct DateReader {
     /// Text that makes a date invalid because it would be misread: times in words, zones named after a place,
     /// and years of eras.
     private static let unsupported = TextPattern(
-        literal: #"\b(?:noon|midnight|(?:ist|[ecmp]t)(?=\)? \d+:))\b|(?:晚上|凌晨)\s?12|中午\s?1[01]|夜"#
+        literal: #"\b(?:noon|midnight|(?:ist|[ecmp]t)(?=\)? \d+:))\b|(?:晚上|凌晨)\s?12|中午\s?1[01]|[夜晝]"#
             + #"|(?:北京|当地|美东|香港|台北|日本|現地)[时時]|昭和|平成|令和|民[國国]|(?<![a-z0-9])[hrs]\d\d?[./]\d\d?[./]"#)
     private static let numericDate = TextPattern(
         literal: #"[0-9]+(?:\s?([-/.])\s?[0-9]+\s?\1|\s?[年년]\s?[0-9]+\s?[月월])\s?[0-9]"#)
@@ -139,6 +139,14 @@ package struct DateReader {
     /// Nil unless the text names exactly one month.
     private func month(in text: String) -> Int? {
         let words = Self.words(text)
+        // One word of such a name may be another month's.
+        if let locale, !locale.monthPhrases.isEmpty {
+            let spaced = " \(words.joined(separator: " ")) "
+            let found = locale.monthPhrases.filter { spaced.contains($0.words) }
+            if let phrase = found.first {
+                return found.allSatisfy { phrase.words.contains($0.words) } ? phrase.month : nil
+            }
+        }
         var months = words.map { DateParts.month($0, locale) }
         // "mar." is also Tuesday in French, Italian and Spanish.
         let mayStartWithWeekday = words.first == "mar" && text.hasPrefix("mar")

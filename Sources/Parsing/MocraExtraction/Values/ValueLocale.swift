@@ -16,6 +16,8 @@ package struct ValueLocale: Sendable {
     private(set) var dateOrder: DateOrder?
     /// Keys are lower case, without punctuation.
     let months: [String: Int]
+    /// The month names of several words, the longest first. Each word has a space on both sides.
+    let monthPhrases: [(words: String, month: Int)]
     let weekdays: Set<String>
     /// Its AM and PM, as `DateReader.normalized` gives them.
     let dayPeriods: [String]
@@ -68,15 +70,19 @@ package struct ValueLocale: Sendable {
         var calendar = Calendar(identifier: .gregorian)
         calendar.locale = locale
         var months: [String: Int] = [:]
+        var phrases: [(words: String, month: Int)] = []
         for names in [
             calendar.monthSymbols, calendar.shortMonthSymbols, calendar.standaloneMonthSymbols,
             calendar.shortStandaloneMonthSymbols,
         ] {
             for (index, name) in names.enumerated() where !name.contains(where: \.isNumber) {
                 months[Self.key(name)] = index + 1
+                let words = name.lowercased().split { !$0.isLetter }
+                if words.count > 1 { phrases.append((" \(words.joined(separator: " ")) ", index + 1)) }
             }
         }
         self.months = months
+        monthPhrases = phrases.sorted { $0.words.count > $1.words.count }
         weekdays = Set((calendar.weekdaySymbols + calendar.shortWeekdaySymbols).map(Self.key))
         dayPeriods = [calendar.amSymbol, calendar.pmSymbol].compactMap(DateReader.normalized)
     }
