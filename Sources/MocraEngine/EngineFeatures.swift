@@ -16,6 +16,7 @@ struct EngineFeatures: FeatureList {
             AssetReferrerStage(context),
             MiddlewareStage(context),
             CredentialStage(context),
+            ActionStage(context),
             try SigningStage(context),
             usage,
             SessionPools(context),

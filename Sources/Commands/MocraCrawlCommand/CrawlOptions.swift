@@ -60,8 +60,8 @@ extension CrawlCommand {
         @Option(
             parsing: .unconditionalSingleValue,
             help: ArgumentHelp(
-                "With credentials, follow matching links even if they seem to log out, delete or otherwise"
-                    + " act. Repeatable.", valueName: "regex"))
+                "Follow matching links even if they seem to log out, delete or otherwise act, or lead to"
+                    + " settings. Repeatable.", valueName: "regex"))
         var followActions: [String] = []
         @Flag(
             help: """

@@ -308,7 +308,7 @@ extension EngineConfiguration {
         ConfigurationKey(
             "frontier.follow_actions", .run(job: .adds, api: false, version: 9, widens: .never),
             .texts(\.frontier.followedActions, lengthMax: 4_096, .patterns),
-            "With credentials, follow links that match one of these patterns even if they seem to act."),
+            "Follow links that match one of these patterns even if they seem to act."),
         ConfigurationKey(
             "frontier.drop_parameters", .run(job: .adds, api: false, version: 7, widens: .losesEntry),
             .texts(\.frontier.droppedParameters, lengthMax: 256),

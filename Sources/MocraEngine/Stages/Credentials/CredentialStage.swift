@@ -3,17 +3,13 @@ import MocraFastPath
 /// Notices when a module sends credentials.
 final class CredentialStage: Feature, SendStage {
     private let context: FeatureContext
-    private let actions: ActionStage
 
-    init(_ context: FeatureContext) {
+    init?(_ context: FeatureContext) {
+        guard context.mayHaveCredentials else { return nil }
         self.context = context
-        actions = ActionStage(context)
     }
 
-    func addStages(to pipeline: Pipeline) {
-        if context.mayHaveCredentials { pipeline.send.append(self) }
-        actions.addStages(to: pipeline)
-    }
+    func addStages(to pipeline: Pipeline) { pipeline.send.append(self) }
 
     func send(_ request: inout FetchRequest, for attempt: Attempt?) {
         if let attempt { context.credentials.observe(request, of: attempt.page) }

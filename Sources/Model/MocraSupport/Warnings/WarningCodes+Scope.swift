@@ -3,12 +3,12 @@ extension WarningCode {
     static let scope: [WarningCode] = [
         WarningCode(
             "action_links", .note,
-            cause: "links were skipped, because they seem to act on the site with your credentials",
+            cause: "links were skipped, because they seem to act on the site",
             remedy: "if they only read, allow them with --follow-actions REGEX",
             see: "guides/sessions.md#links-that-act"),
         WarningCode(
             "mostly_action_links", .possibleLoss, hidesPages: true,
-            cause: "most links were skipped, because they seem to act on the site with your credentials",
+            cause: "most links were skipped, because their tokens suggest that they act on the site",
             remedy: "if they only read, allow them with --follow-actions REGEX",
             see: "guides/sessions.md#links-that-act"),
         WarningCode(
