@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the tables of docs/performance.md, and the README's ratios, from the results of measure.py.
+"""Writes the tables of docs/performance.md, and the README's figures, from the results of measure.py.
 
 The page marks each table with `<!-- results/NAME.json -->` and `<!-- end -->`. A table without its file stays
 as it is.
@@ -70,6 +70,8 @@ README_ROWS = {
     "Decode it with": ("codec", "nested decode, macro", "ns"),
     "[Crawl with 100 million": ("aged", "100M URLs", "cpu_us_per_page"),
 }
+# The workload of the capacity benchmark behind each of the README's rates, by the words that follow the rate.
+README_RATES = {"for their titles": "Titles", "into WARC": "WARC", "into Markdown": "Markdown"}
 
 
 class Comparison(NamedTuple):
@@ -191,7 +193,11 @@ def against_first(result: Json) -> list[Comparison]:
 
 
 def readme_line(line: str, results: Path) -> str:
-    """Replaces the last two cells of a known row, which are its ratio and version."""
+    """Replaces a known rate, or the last two cells of a known row, which are its ratio and version."""
+    for words, workload in README_RATES.items():
+        if f"pages/s {words}" in line and (result := load(results / "capacity.json")):
+            rate = statistics.median(measures(result)[f"{workload}, 2 loops"]["pages_per_second"]["rounds"])
+            line = re.sub(rf"[\d,.]+(?= pages/s {words})", number(rate), line)
     for start, (benchmark, workload, measure) in README_ROWS.items():
         if line.startswith(f"| {start}") and (result := load(results / f"{benchmark}.json")):
             for row in against_first(result) if benchmark == "aged" else comparisons(result):

@@ -1,0 +1,23 @@
+"""The figures of the README and of docs/performance.md are those of the saved results."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+
+
+def check(*options):
+    command = [sys.executable, ROOT / "perf/headline.py", "--check", *options]
+    return subprocess.run(command, capture_output=True, text=True, check=False)
+
+
+def test_the_published_figures_are_the_saved_ones():
+    done = check()
+    assert done.returncode == 0, done.stderr
+
+
+def test_a_rate_that_has_drifted_is_noticed(tmp_path):
+    page = tmp_path / "README.md"
+    page.write_text((ROOT / "README.md").read_text().replace(" pages/s into WARC", "0 pages/s into WARC"))
+    assert "is out of date" in check("--page", page).stderr
