@@ -52,6 +52,10 @@ ACTING = {
     "/x?n=3": ("", 'onclick="return confirmRemoval(3)"'),
     "/s.php?do=addsubscription&t=2212958": ("Subscribe", 'rel="nofollow"'),
     "/fim": ("Sair", ""),
+    "/lang/fr": ("Français", ""),
+    "/addresses/home/delete": ("Delete address", ""),
+    "/follow?user=ann&key=839201773": ("Follow", ""),
+    "/vote?for=12&auth=ab-cd_ef-1234": ("vote", ""),
     "/posts/my-first-post/delete": ("Delete", ""),
     "/blog/my-first-post/delete": ("Delete this post", ""),
     "/albums/summer/destroy": ("<i></i>", ""),
@@ -116,6 +120,9 @@ READING = {
     "/admin/logo.png": ("", ""),
     "/join?from=https%3A%2F%2Fshop.example%2Flisting%2F615442107": ("Register", ""),
     "/about/staff/": ("Staff", ""),
+    "/handbook/settings/email": ("Email", ""),
+    "/parts/dashboard/phone-holder": ("Phone holder", ""),
+    "/trails/moderate/eagle-peak": ("Eagle Peak", ""),
     "/shoes?style=modern": ("Modern", 'class="button"'),
 }
 
@@ -353,6 +360,15 @@ def test_a_manual_with_a_host_of_its_own_keeps_its_chapter_on_settings(lab):
     assert fetched(site) == {"/settings/"}
 
 
+@pytest.mark.parametrize(
+    "markup", ['<link rel="next" href="/">', '<meta name="generator" content="S"><button>Sign out</button>']
+)
+def test_an_application_is_not_taken_for_a_manual(lab, markup):
+    site = site_of(lab, {"/admin/": ("Admin", ""), "/note": ("Note", "")}, markup)
+    run(lab, "crawl", site.url, *MEMBER, *FAST)
+    assert fetched(site) == {"/note"}
+
+
 NOFOLLOW = 'rel="nofollow"'
 CARTS = dict.fromkeys(("/?add-to-cart=12", "/cart/add/12", "/posts/3/upvote"), ("Add", NOFOLLOW))
 VIEWS = dict.fromkeys(("/cart", "/?action=edit", "/?sort=price", "/sql/delete"), ("View", NOFOLLOW))
@@ -378,6 +394,8 @@ BUTTONS = {
     "/maybe": "<button onclick=\"if (confirm('Sure?')) location = '/maybe'\">Open</button>",
     "/page/": "<button onclick=\"location = '/page/' + number\">Open</button>",
     "/cart/add/3": "<button onclick=\"location = '/cart/add/3'\">Buy</button>",
+    "/delete-post/12": "<button onclick=\"location = '/delete-post/12'\">Bin</button>",
+    "/posts/hello/like": "<button onclick=\"location = '/posts/hello/like'\">Like</button>",
 }
 
 

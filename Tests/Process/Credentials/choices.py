@@ -7,7 +7,7 @@ from URLs.shortcuts import TOPICS, Scripted, setting
 
 # By link, the cookie that it sets and the target of its redirect.
 CHOICES = {
-    "/locale/fr": ("view=fr", "/ants"),
+    "/in/fr": ("view=fr", "/ants"),
     "/german": ("view=de", "/"),
     "/?money=EUR": ("view=eur", None),
     "/francais": ("site_language=fr", None),
@@ -43,6 +43,20 @@ def test_the_choice_of_a_seed_stays_and_a_link_may_renew_the_session(lab):
     site = Scripted(lab, serve)
     run(lab, "crawl", site.url + "/locale/fr", "--cookie", "sid=1", *FAST, "--concurrency", "1")
     assert cookies_at(site, TOPICS) == ["sid=2; language=fr"] * len(TOPICS)
+
+
+@pytest.mark.parametrize("cookie", ["login=m7Tq-2_Lw94-Yb5", "agreed=yes"])
+def test_a_token_or_a_consent_is_no_choice(lab, cookie):
+    def serve(request):
+        return {
+            "/": links("/home", "/next"),
+            "/home": setting(cookie, redirect("/")),
+            "/next": links(*TOPICS),
+        }.get(request.path) or article(request.path[1:])
+
+    site = Scripted(lab, serve)
+    run(lab, "crawl", site.url, "--cookies", *FAST, "--concurrency", "1")
+    assert cookies_at(site, TOPICS) == [cookie] * len(TOPICS)
 
 
 def test_a_choice_is_not_among_the_cookies_that_a_site_gets_once_it_needs_them(lab):

@@ -80,7 +80,9 @@ struct AccountArea {
         }
         let (name, parent): (String, String) = (names[index], index > 0 ? names[index - 1] : "")
         let isLast: Bool = index == names.count - 1
-        if applicationPaths.contains(name) || name == "moderate" && !isLast { return true }
+        if applicationPaths.contains(name) { return true }
+        // Elsewhere than before a record's number, the word is an adjective.
+        if name == "moderate" { return names[index...].contains { Int($0) != nil } ? true : nil }
         if name == "staff" {
             return index == root && (isLabelled || !isLast && names[index + 1] == "dashboard") ? true : nil
         }

@@ -30,7 +30,7 @@ struct ClickLinks: Sendable {
         let elements = document.css(Self.elements).nodes.prefix(ExtractionLimits().linksMax)
         let links: [Request] = elements.compactMap { element in
             guard let location = Self.location(in: element["onclick"] ?? ""), !location.hasPrefix("#"),
-                let url = document.resolve(location, against: base), !LinkTarget(url).mayActUnlabelled
+                let url = document.resolve(location, against: base), !Self.mayAct(element, url)
             else { return nil }
             return Request(link: url)
         }
@@ -40,6 +40,13 @@ struct ClickLinks: Sendable {
             context.marks.insert(Self.mark(response.url))
         }
         output = output.replacing(requests: output.listedRequests + links, keepsLinks: true)
+    }
+
+    private static func mayAct(_ element: HTMLNode, _ url: WebURL) -> Bool {
+        let target: LinkTarget = LinkTarget(url)
+        let label: LinkLabel = LinkLabel([LinkLabel.Anchor(element)])
+        return target.mayActUnlabelled || target.hasCertainVerb || label.beginsWithVerb
+            || !label.wholeVerbs.isEmpty
     }
 
     private static func location(in handler: String) -> String? {

@@ -5,8 +5,9 @@ struct LinkEvidence {
     private static let anchors = HTMLSelector(literal: "a[href], area[href]")
     private static let logoutControls = HTMLSelector(
         literal: ":is([action*=logout i], [data-url*=logout i], [href*=logout i], [action*=sign_out i])")
-    private static let manualSigns = HTMLSelector(
-        literal: "link[rel=next], link[rel=prev], meta[name=generator]")
+    private static let buttons = HTMLSelector(literal: "button")
+    private static let buttonsMax: Int = 64
+    private static let manualSigns = HTMLSelector(literal: "meta[name=generator]")
     /// Fewer links show no pattern.
     private static let linksMin: Int = 3
 
@@ -63,7 +64,11 @@ struct LinkEvidence {
         for (row, links) in candidates where links.count >= Self.linksMin { isMenu[row] = formMenu(links) }
         if targets.values.contains(where: { $0.folderOfPossibleName != nil }) { findNamingFolders() }
         guard hasAreas, let document else { return }
-        offersLogout = offersLogout || document.root.first(Self.logoutControls) != nil
+        offersLogout =
+            offersLogout || document.root.first(Self.logoutControls) != nil
+            || document.css(Self.buttons).nodes.prefix(Self.buttonsMax).contains {
+                LinkLabel.Anchor($0).saysLogout
+            }
         looksLikeManual = !offersLogout && document.root.first(Self.manualSigns) != nil
     }
 
@@ -168,6 +173,7 @@ struct LinkEvidence {
         {
             return true
         }
+        if !isTitled, label.texts.contains(where: target.isRecordAction(labelled:)) { return true }
         // After a name, any verb acts on a button, or in each row of a table.
         guard let row = target.row, !target.isAboutItsName(isLabelled: false) else { return false }
         return label.isButton && label.beginsWithVerb || isMenu[row] == false
@@ -179,8 +185,9 @@ struct LinkEvidence {
             !isOpen(area)
         else { return false }
         if area.isCertain { return !(area.isAtRoot && looksLikeManual) }
-        // An entrance that is still in doubt is fetched, and judged by its form.
-        return offersLogout && (!area.isEntrance || label.isControl)
+        // A page that is still in doubt is fetched, and judged by its form. An entrance without one may be
+        // the menu of the settings.
+        return offersLogout && (label.isControl || !area.isEntrance && AccountArea(page)?.key == area.key)
     }
 
     private func tokenKind(_ target: LinkTarget, _ label: LinkLabel) -> ActionKind? {
@@ -197,6 +204,8 @@ struct LinkEvidence {
             return .verb
         }
         if label.beginsWithVerb, !target.isFile, own.contains(where: \.isCSRFToken) { return .verb }
+        // A button that is just a verb needs its other values only to prove who has pressed it.
+        if !label.wholeVerbs.isEmpty, !target.onlyReads, own.contains(where: \.mayBeProof) { return .verb }
         let hasToken: Bool = own.contains { $0.isCSRFToken || $0.isToken && !isCommon($0.name) }
         return hasToken && !target.onlyReads ? .token : nil
     }

@@ -22,6 +22,7 @@ struct LinkTarget {
                 && (bytes.allSatisfy { ASCII.isDigit($0) || ASCII.isLetter($0) }
                     || bytes.count >= 32 && !isText)
         }
+        var mayBeProof: Bool { ["hash", "auth", "key"].contains(name) }
         var namesAction: Bool { name.hasSuffix("action") || ActionWords.actionParameters.contains(name) }
     }
 
@@ -165,6 +166,14 @@ struct LinkTarget {
         return folders.count > 1 || isButton
     }
 
+    /// Whether it is like `/addresses/home/delete` under the label "Delete address": a collection, one of its
+    /// records, and a certain verb.
+    func isRecordAction(labelled words: [String]) -> Bool {
+        words.count == 2 && segments.count >= 3 && lastVerb == words[0]
+            && ActionWords.certainVerbs.contains(words[0]) && segments[segments.count - 3].hasPrefix(words[1])
+            && !isAboutItsName(isLabelled: false)
+    }
+
     /// The index of a parameter such as `page=delete_user`. A search and the folder "trash" have none.
     private var verbParameter: Int? {
         parameters.firstIndex {
@@ -294,8 +303,13 @@ struct LinkTarget {
 
     // MARK: Choices
 
-    /// As in `/set-language/fr` or `/locale/switch/fr`. A site may keep that in its session.
+    /// As in `/set-language/fr`, `/locale/switch/fr` or `/lang/fr`. A site may keep that in its session.
     var storesChoice: Bool {
+        if segments.count == 2, ["lang", "locale"].contains(segments[0]),
+            ActionWords.isLanguageOrScript(segments[1])
+        {
+            return true
+        }
         let names: [[String]] =
             [segments.suffix(3).flatMap { ActionWords.words(of: $0) }] + parameters.map(\.words)
         return !isFile && !isInManual

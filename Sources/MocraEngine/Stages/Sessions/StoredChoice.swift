@@ -3,7 +3,7 @@ import MocraFastPath
 /// Tells the cookies with which a link stores a choice, such as a language, from those of a session. A
 /// visitor follows one such link, and a crawl follows all, so the last would decide what later pages show.
 struct StoredChoice: Sendable {
-    /// A session's id has this many letters and digits in a row, unless its name gives it away.
+    /// A session's id has this many letters and digits, unless its name gives it away.
     private static let randomBytesMin: Int = 12
     private static let valueBytesMax: Int = 64
     private static let sessionNames: [String] = ["sess", "sid", "token", "auth", "csrf", "xsrf"]
@@ -35,8 +35,10 @@ struct StoredChoice: Sendable {
             return false
         }
         if names.contains(where: ActionWords.choices.contains) { return true }
+        // A flag records a consent, without which the site may stay closed.
+        if ["1", "true", "yes"].contains(written.lowercased()) { return false }
         guard written.utf8.count <= Self.valueBytesMax, case let parts = Self.parts(of: written),
-            parts.allSatisfy({ $0.utf8.count < Self.randomBytesMin })
+            parts.joined().utf8.count < Self.randomBytesMin
         else { return false }
         // A link that only leads back has no other purpose.
         if let target, target.path == parent.path || target.path == "/" { return true }
