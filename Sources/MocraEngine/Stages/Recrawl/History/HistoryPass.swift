@@ -120,8 +120,8 @@ struct HistoryPass: Sendable {
         }
         let id = Self.id(of: request, step: module.listsPages ? nil : module.nodes[step].key.name)
         guard let number = request.notes[PaginationHistory.numberNote] else { return id }
-        // The pages of a list that the session holds may all have one URL.
-        if request.has(.holdsSession) { return id.mixed(withNumber: number) }
+        // The pages of a list that the session holds, or that a button turns, may all have one request.
+        if request.has(.holdsSession) || !request.isSafe { return id.mixed(withNumber: number) }
         return id.asStored(nearNumber: number, in: reader)
     }
 
