@@ -10,7 +10,7 @@ enum SkipCause {
     static func of(_ history: URLHistory, _ rules: RuleCounts) -> String? {
         switch history.fate {
         case .filtered(.filter):
-            return pattern(refusing: history.url, rules) ?? (rules[.actionLinks].refused > 0 ? action : nil)
+            return pattern(refusing: history.url, rules) ?? (rules[.stageRefusals].refused > 0 ? action : nil)
         case .filtered(.robots):
             if history.fetches.last?.message == LogRow.unreadRobots { return LogRow.unreadRobots }
             let isKnown = history.rowsDropped == nil && rules[.uncounted].matched == 0

@@ -237,6 +237,11 @@ public struct FrontierConfiguration: Sendable, Equatable {
         value != builtInProfiles && value != noProfiles
     }
 
+    /// Identifies the settings by which a URL may be left out when its turn comes. Empty if none is. A run
+    /// stores a digest of it.
+    package var turnRules: String { wantsDocuments ? " documents \(profile)" : "" }
+    package var readsTurnRulesFromFile: Bool { Self.isProfileFile(profile) }
+
     /// The rules that `canonicalize` names.
     package var canonicalization: URLCanonicalization {
         URLCanonicalization(Self.rules.filter { canonicalize.contains($0.key) }.map(\.value))

@@ -44,8 +44,8 @@ public struct Request: Sendable {
         case module
         /// A page, whose links the module follows.
         case link
-        /// As `link`, but fetching it would change something with the user's credentials.
-        case action
+        /// As `link`, but a stage has refused it.
+        case refusedLink
     }
 
     /// What to fetch. Its fragment is dropped, since no server sees one.

@@ -30,8 +30,6 @@ package struct RuleCount: Sendable, Equatable, Codable {
         package static let excludeList: Kind = Kind(rawValue: "exclude_list")
         /// An include pattern or file that matches a fetched page, whether or not an earlier one does too.
         package static let usedInclude: Kind = Kind(rawValue: "used_include")
-        /// Its empty rule has the bot checks and consent walls that came with a status of 2xx.
-        package static let standIn: Kind = Kind(rawValue: "stand_in")
         /// One of the first few registrable domains of the seeds.
         package static let seedSite: Kind = Kind(rawValue: "seed_site")
 
@@ -81,8 +79,8 @@ package enum RuleEvidence: String {
     case endedSitemaps = "ended_sitemaps"
     /// Links that differed only in their queries, and lost those.
     case mergedLinks = "merged_links"
-    /// Links that would have acted with the user's credentials.
-    case actionLinks = "action_links"
+    /// Links that a stage has refused.
+    case stageRefusals = "action_links"
     /// Whether a link that the include patterns admit was read, and not only saved.
     case readLink = "read_link"
     /// Pages that a site's failure has cost: those that `--retry-failed` fetches again, and the others.

@@ -95,3 +95,8 @@ enum StandIn: Sendable {
 extension CrawlWarning {
     static let standInCode: String = "stand_in"
 }
+
+extension RuleCount.Kind {
+    /// Its empty rule has the bot checks and consent walls that came with a status of 2xx.
+    static let standIn: RuleCount.Kind = RuleCount.Kind(rawValue: "stand_in")
+}

@@ -94,7 +94,7 @@ final class ActionLinks: Sendable {
             let isNew: Bool = verdicts[url] == nil
             if isNew { verdicts[url] = .some(judge(url, requests[index])) }
             guard case let kind?? = verdicts[url] else { continue }
-            requests[index].origin = .action
+            requests[index].origin = .refusedLink
             hasActions = true
             if isNew, rules.filter.allows(url) { output.warn(kind.warning(for: url)) }
         }

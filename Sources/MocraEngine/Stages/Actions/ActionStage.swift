@@ -51,7 +51,7 @@ final class ActionStage: Feature, ResponseStage, OutputStage, VerdictStage {
             attempt.next?.redirectChain.last == attempt.url,
             let kind = links.evidence(againstRedirectOf: attempt.page, to: target)
         else { return verdict }
-        attempt.next?.request.origin = .action
+        attempt.next?.request.origin = .refusedLink
         attempt.gaps.add(kind.warning(for: target))
         if kind == .logout, !isLogoutAlias(attempt.url) {
             attempt.ruleCounts.append(RuleCount(.lostPages, example: attempt.url.href))

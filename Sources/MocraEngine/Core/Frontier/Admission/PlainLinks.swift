@@ -14,7 +14,7 @@ package final class PlainLinks: Sendable {
         let index: UInt32
     }
 
-    /// Gives a candidate its `LinkNote` and priority, by the link's index. It runs on the store thread.
+    /// Gives a candidate its annotation and priority, by the link's index. It runs on the store thread.
     typealias Completion = @Sendable (inout FrontierCandidate<PendingRequest>, Int) -> Void
 
     /// The candidate for the first link, before its completion.

@@ -13,8 +13,8 @@ package final class LinkRules: Sendable {
         var refusal: SkipReason?
         /// The patterns that decided. It is empty if an earlier rule did.
         var match: URLFilter.Match = URLFilter.Match()
-        /// Whether it is refused because it would act with the user's credentials.
-        var acts: Bool = false
+        /// Whether a stage has refused it, and not a pattern.
+        var isByStage: Bool = false
     }
 
     /// What makes two links one URL. It does not apply to redirects: `/a` may really redirect to `/a/`.
@@ -164,7 +164,7 @@ package final class LinkRules: Sendable {
         _ patterns: URLFilter.Patterns?
     ) -> Verdict {
         // This comes first, because another shard may lift a refusal for the scope.
-        if request.origin == .action { return Verdict(role: role, refusal: .filter, acts: true) }
+        if request.origin == .refusedLink { return Verdict(role: role, refusal: .filter, isByStage: true) }
         let href = request.url.href
         return verdict(
             on: href.utf8.span, or: patterns == nil || request.spelling == nil ? nil : request.sentURL,

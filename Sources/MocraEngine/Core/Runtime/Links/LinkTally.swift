@@ -60,7 +60,7 @@ struct LinkTally {
             add(.seedLinks, matched: 1, url)
         case .depth: add(.limit, "max_depth", matched: 1, refused: 1, url)
         case SkipReason.urlTooLong: add(.limit, "max_url_length", matched: 1, refused: 1, url)
-        case .filter where verdict.acts: add(.actionLinks, refused: 1, url)
+        case .filter where verdict.isByStage: add(.stageRefusals, refused: 1, url)
         case .filter:
             let pattern: String? = patterns?.excluded(by: verdict.match)
             add(

@@ -30,10 +30,10 @@ struct DeferralCheck: Sendable {
         var check = DeferralCheck(plan, rules, frontier)
         for reason in DeferredURLs.Reason.allCases where reason != .trap || !check.settings.trapGuard {
             let (key, digest) = (reason.checkKey, LogRow.key(check.digest(reason)))
-            // Files of patterns or profiles may have had other contents since the last check.
+            // Files of patterns or rules may have had other contents since the last check.
             let mayHaveChanged =
                 reason == .excluded
-                && (check.filter.hasLists || FrontierConfiguration.isProfileFile(check.settings.profile))
+                && (check.filter.hasLists || check.settings.readsTurnRulesFromFile)
             guard try frontier.store.value(.meta, key) != digest || mayHaveChanged else { continue }
             var hasRows = false
             try await DeferredURLs(frontier: frontier, reason: reason).requeue(writer, progress) {
@@ -41,7 +41,7 @@ struct DeferralCheck: Sendable {
                 hasRows = true
                 return try check.allows(url, deferredFor: reason)
             }
-            if hasRows || reason == .excluded && (!check.filter.isEmpty || check.settings.wantsDocuments) {
+            if hasRows || reason == .excluded && (!check.filter.isEmpty || !check.settings.turnRules.isEmpty) {
                 try await writer.commit { $0.put(.meta, key, digest) }
             }
         }
@@ -56,10 +56,10 @@ struct DeferralCheck: Sendable {
         let text: String =
             switch reason {
             case .trap: "\(settings.trapGuard)"
-            // The URLs that are no documents are queued again, and judged anew when their turn comes.
+            // The URLs that a `TurnReview` has left out are queued again, and judged when their turn comes.
             case .excluded:
                 "\(settings.include) \(settings.exclude)" + (filter.hasLists ? " and files" : "")
-                    + (settings.wantsDocuments ? " documents \(settings.profile)" : "")
+                    + settings.turnRules
             case .blocked: "\(rules.blocksDigest)"
             case .budget: "\(rules.budgetsDigest) \(budgets.map { $0 ?? -1 })"
             }

@@ -82,7 +82,7 @@ extension PageTrail {
         self.items = items.map { ($0.key, $0.digest) }
         var listed: Set<URLFingerprint> = []
         // A stored link would lose the mark that keeps it from being followed.
-        for request in output.listedRequests where request.origin != .action {
+        for request in output.listedRequests where request.origin != .refusedLink {
             if request.isPlain, request.isStep, !request.dontFilter, request.priority == 0,
                 request.url.route == nil
             {

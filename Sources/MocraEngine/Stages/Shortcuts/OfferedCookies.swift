@@ -1,22 +1,16 @@
-package import MocraFastPath
+import MocraFastPath
 
 /// The cookies that a site has set while it gets none back, as far as a test needs them.
-package struct OfferedCookies: Sendable {
-    package struct Offer: Sendable {
+struct OfferedCookies: Sendable {
+    struct Offer: Sendable {
         /// A value of this length identifies a session. A shorter one is a choice, such as a language.
         private static let tokenBytesMin: Int = 16
 
-        package let url: WebURL
+        let url: WebURL
         /// The value of the Set-Cookie header.
-        package let field: String
+        let field: String
         /// False if it is a link's choice or its redirect has set it, since a visitor need not follow that.
-        package var isForAll: Bool
-
-        package init(url: WebURL, field: String, isForAll: Bool) {
-            self.url = url
-            self.field = field
-            self.isForAll = isForAll
-        }
+        var isForAll: Bool
 
         fileprivate var pair: Substring.UTF8View { field.utf8.prefix { $0 != UInt8(ascii: ";") } }
         fileprivate var name: Substring.UTF8View { pair.prefix { $0 != UInt8(ascii: "=") } }
@@ -27,12 +21,12 @@ package struct OfferedCookies: Sendable {
 
     private var offers: [Offer] = []
 
-    package init() {}
+    init() {}
 
-    package var isEmpty: Bool { offers.isEmpty }
+    var isEmpty: Bool { offers.isEmpty }
 
     /// Keeps the latest token, and the first choice that is for all. Returns whether the name is new.
-    package mutating func add(_ offer: Offer) -> Bool {
+    mutating func add(_ offer: Offer) -> Bool {
         let index = offers.firstIndex { $0.name.elementsEqual(offer.name) }
         if let index, offers[index].isForAll, !(offer.isToken && offers[index].isToken) { return false }
         let earlier = index.map { offers[$0] }
@@ -47,7 +41,7 @@ package struct OfferedCookies: Sendable {
     }
 
     /// Whether the offer only repeats or renews a cookie that every visitor gets.
-    package func isUsual(_ offer: Offer) -> Bool {
+    func isUsual(_ offer: Offer) -> Bool {
         offers.contains {
             $0.isForAll
                 && (offer.isToken ? $0.name.elementsEqual(offer.name) : $0.pair.elementsEqual(offer.pair))
@@ -55,19 +49,19 @@ package struct OfferedCookies: Sendable {
     }
 
     /// Those that a browser has when it asks for this page.
-    package func offers(for page: PendingRequest) -> [Offer] {
+    func offers(for page: PendingRequest) -> [Offer] {
         offers.filter { $0.isForAll || $0.url == page.request.url || page.redirectChain.contains($0.url) }
     }
 
     /// The Cookie header of that browser; nil if it has none.
-    package func field(for page: PendingRequest, at now: WallClockInstant) -> String? {
+    func field(for page: PendingRequest, at now: WallClockInstant) -> String? {
         var jar = CookieJar()
         // A browser ignores an invalid cookie too.
         for offer in offers(for: page) { try? jar.set(offer.field, from: offer.url, at: now) }
         return jar.field(for: page.request.url, at: now)
     }
 
-    package init(_ reader: inout RowReader) throws(RowError) {
+    init(_ reader: inout RowReader) throws(RowError) {
         for _ in 0..<(try reader.count()) {
             let (href, field, isForAll) = (try reader.text(), try reader.text(), try reader.byte() == 1)
             if let url = try? WebURL(href) {
@@ -76,7 +70,7 @@ package struct OfferedCookies: Sendable {
         }
     }
 
-    package func write(to writer: inout RowWriter) {
+    func write(to writer: inout RowWriter) {
         writer.number(offers.count)
         for offer in offers {
             writer.text(offer.url.href)
