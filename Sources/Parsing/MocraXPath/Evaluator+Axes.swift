@@ -149,6 +149,7 @@ extension Evaluator {
     private func hasName(_ node: Node, _ step: Int) throws(XPathError) -> Bool {
         switch tests[step] {
         case .anyNode: return true
+        case .nothing: return false
         case .kinds(let kinds): return node.isEntry || kinds.lowerBound == 0
         case .name(let wanted, let folds):
             let name = index.name(of: node)

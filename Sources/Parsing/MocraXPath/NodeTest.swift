@@ -8,6 +8,7 @@ enum NodeTest {
     /// The entries whose kind is in this range. Attributes and namespaces count as elements on their axes.
     case kinds(ClosedRange<UInt8>)
     case anyNode
+    case nothing
     /// The name as it is written, with its prefix.
     case name(Range<Int>, folds: Bool)
     /// A lower-case name that is not ASCII, in any case.
@@ -42,6 +43,7 @@ struct NameResolver {
         switch step.test {
         case .node: return .anyNode
         case .text: return .kinds(Entry.text...Entry.text)
+        case .nothing: return .nothing
         case .container: return .kinds(0...Entry.root)
         case .anyName: return .anyElement
         case .name(let whole, _) where step.axis == .namespace: return .name(whole, folds: false)

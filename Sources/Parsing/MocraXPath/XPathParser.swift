@@ -106,7 +106,7 @@ struct XPathParser {
             step = Step(axis: .self)
         } else {
             let axis = axis()
-            let test = try nodeTest()
+            let test = try nodeTest(on: axis)
             let predicates = try predicates()
             step = builder.step(axis, test, predicates: predicates)
         }
@@ -131,7 +131,7 @@ struct XPathParser {
         return .child
     }
 
-    private mutating func nodeTest() throws(XPathError) -> Step.Test {
+    private mutating func nodeTest(on axis: Axis) throws(XPathError) -> Step.Test {
         if scanner.take("*") { return .anyName }
         let start = scanner.at
         guard let name = scanner.takeName() else { throw error() }
@@ -140,10 +140,12 @@ struct XPathParser {
         guard Self.nodeTypes.contains(type) else { throw error() }
         if type == "processing-instruction" { _ = try scanner.takeLiteral() }
         guard scanner.take(")") else { throw error() }
-        if type != "node", type != "text" {
+        if type == "node" || type == "text" { return type == "text" ? .text : .node }
+        // No node of the tree is one, so a test of a node itself, as in `not(self::comment())`, is right.
+        if axis != .self {
             _ = misused(at: start, "\(type)() is not supported; use a regular expression on the page instead")
         }
-        return type == "text" ? .text : .node
+        return .nothing
     }
 
     private mutating func predicates() throws(XPathError) -> [Int] {

@@ -103,6 +103,8 @@ struct Step {
     enum Test: Equatable {
         case node
         case text
+        /// A comment or processing instruction. The tree has neither.
+        case nothing
         /// The root or an element: what `//` has to visit before a step to children or attributes.
         case container
         case anyName

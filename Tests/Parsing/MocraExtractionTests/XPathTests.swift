@@ -33,6 +33,7 @@ import Testing
             ("normalize-space(//li[2])", ["Two <new>"]), ("//LI", []), ("count(//li[2]/a/@*)", ["1"]),
             ("name(//table/*)", ["tbody"]), ("0.1 + 0.2", ["0.3"]), ("1e3 * 1e9", ["1e+12"]),
             ("number('-')", ["NaN"]), ("round(-0.5) = 0", ["true"]),
+            ("count(//node()[self::comment()])", ["0"]),
         ])
     func finds(_ expression: String, _ expected: [String]) throws {
         let document = try document()
