@@ -47,6 +47,21 @@ class Pagination(Case):
         self.check(self.scrape(site, LIST + 'paginate = { page = "page" }'), "text", ALL)
         self.assertNotIn("/?page=1", [request.target for request in site.seen])
 
+    def test_next_link_whose_numbers_do_not_count_on(self):
+        for cursors, last in [(("30.01", "31.01", "01.02", "02.02"), None), ((500, 700, 320, 1000), 1000)]:
+            with self.subTest(cursors=cursors):
+                targets = [f"/?at={cursor}" for cursor in cursors]
+
+                def answer(request, targets=targets, last=last):
+                    index = targets.index(request.target)
+                    links = "".join(f'<a href="{target}">next</a>' for target in targets[index + 1 :][:1])
+                    more = f'<a href="/?at={last}">last</a>' if last else links
+                    return page(rows(part(index)) + links + more)
+
+                site = self.site(answer)
+                done = self.scrape(site, LIST + 'paginate = { css = "a" }', start=targets[0])
+                self.check(done, "text", ALL)
+
     def test_next_link_among_the_other_links_of_a_pager(self):
         def pager(number, numbered):
             links = [(number - 1, "previous")] * (number > 1) + [(n, n) for n in range(1, 5) if numbered]

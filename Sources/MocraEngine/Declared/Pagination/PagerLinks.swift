@@ -37,7 +37,7 @@ struct PagerLinks {
     ///
     /// - Parameter number: The page's place in the list, starting at 1.
     func next(after page: WebURL, number: Int, previous: WebURL?, canonical: (WebURL) -> WebURL) -> WebURL? {
-        guard links.count > 1 else { return links.first?.url }
+        guard links.contains(where: { $0.url != links[0].url }) else { return links.first?.url }
         let others = links.filter { canonical($0.url) != previous }
         let isNext = { (node: HTMLNode) in
             node["rel"]?.lowercased().split(whereSeparator: \.isWhitespace).contains("next") == true
@@ -53,8 +53,12 @@ struct PagerLinks {
         if let direction = lastStep?.signum() ?? (countsUp ? 1 : nil) {
             let ahead = steps.filter { $0.step.distance.signum() == direction }
             let nearest = ahead.min { $0.step.distance.magnitude < $1.step.distance.magnitude }
-            if let nearest { return nearest.url }
-            if lastStep == 1, steps.count == others.count { return nil }
+            // Page numbers and offsets count in equal steps. Cursors and dates may not.
+            if let nearest, lastStep == nil || lastStep == nearest.step.distance { return nearest.url }
+            let differsOnce: Bool = others.allSatisfy { link in
+                zip(position.numbers, Position(canonical(link.url)).numbers).count { $0 != $1 } == 1
+            }
+            if lastStep == 1, ahead.isEmpty, steps.count == others.count, differsOnce { return nil }
         }
         // A first page without a number in its URL may link to itself as "1".
         return (others.first { number > 1 || $0.node.text != "1" } ?? links[0]).url
