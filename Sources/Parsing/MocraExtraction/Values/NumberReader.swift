@@ -145,7 +145,12 @@ package struct NumberReader {
     /// - Parameter surroundings: Nil before a multiplier, where any amount may have a fraction.
     private func groups(with mark: Character, _ surroundings: NumberSurroundings?) -> Bool? {
         let currencyGroups = surroundings?.currencyGroups(with: mark, in: language) == true
-        if fieldMarks == [mark] { return currencyGroups ? nil : false }
+        if fieldMarks == [mark] {
+            // A rating of 4.5 in the same field does not give a German price three decimals.
+            let isPrice: Bool =
+                language.map { surroundings?.isPrice(groupedWith: mark, in: $0) == true } ?? false
+            return currencyGroups || isPrice ? nil : false
+        }
         if currencyGroups || fieldMarks.count == 1 { return true }
         guard fieldMarks.isEmpty, let language else { return nil }
         return surroundings?.languageGroups(with: mark, in: language) == true ? true : nil

@@ -45,6 +45,12 @@ struct NumberSurroundings {
             || after.first.map(".,;:!?)]*|-".contains) ?? true
     }
 
+    /// As `languageGroups`, only for an amount of money.
+    func isPrice(groupedWith mark: Character, in language: TextLanguage) -> Bool {
+        [leading, trailing].contains { Self.isCurrency($0, in: language) }
+            && languageGroups(with: mark, in: language)
+    }
+
     private func isRate(in language: TextLanguage) -> Bool {
         let label = before.suffix(12)
         let rest = after.prefix(24).prefix { !$0.isASCIIDigit }
