@@ -146,9 +146,8 @@ def test_a_bare_domain_that_refuses_is_tried_with_www_and_else_keeps_its_failure
     ("target", "expected"),
     [
         ("/@rose", {"/@rose", "/@rose/post"}),
-        ("/u/gardens/intro", {"/u/gardens/intro", "/u/gardens/post"}),
         ("/@gone", {"/@gone", "/login"}),
-        ("/home", {"/home", "/@rose/post", "/@rosemary", "/u/gardens/post", "/u/other"}),
+        ("/gardens/", {"/gardens/", "/@rose/post", "/@rosemary", "/u/gardens/post", "/u/other"}),
     ],
 )
 def test_a_subdomain_that_redirects_to_its_section_of_the_parent_host_stays_there(lab, target, expected):
@@ -169,15 +168,15 @@ def test_a_subdomain_that_redirects_to_its_section_of_the_parent_host_stays_ther
 def test_a_section_of_the_parent_host_gets_its_pages_from_that_hosts_sitemap(lab):
     def serve(host, path):
         if host == "docs.tools.test":
-            moved = Reply(status=301, headers={"Location": web.url("tools.test", "/docs/")})
+            moved = Reply(status=301, headers={"Location": web.url("tools.test", "/~docs/")})
             return moved if path == "/" else None
         if path == "/sitemap.xml":
-            return Reply("{0}docs/a\n{0}jobs\n".format(web.url("tools.test")), "text/plain")
+            return Reply("{0}~docs/a\n{0}jobs\n".format(web.url("tools.test")), "text/plain")
         return None if path == "/robots.txt" else page(path)
 
     web = Web(lab, ["docs.tools.test", "tools.test"], serve)
     web.crawl(web.url("docs.tools.test"), "--sitemap", "--no-state")
-    assert set(web.pages("tools.test")) == {"/docs/", "/sitemap.xml", "/docs/a"}
+    assert set(web.pages("tools.test")) == {"/~docs/", "/sitemap.xml", "/~docs/a"}
 
 
 @pytest.mark.parametrize("count", [3_000, 12_000])

@@ -104,14 +104,14 @@ final class SeedScope: Sendable {
     }
 
     /// The path that a subdomain stands for on its parent host, which may be a platform with everybody's
-    /// profiles. The path ends at a segment that repeats the subdomain or is a handle, such as `/@name`.
+    /// profiles. The path ends at a segment that is a handle, such as `/@name`. Other folders, such as
+    /// `/shop/`, often link to their content elsewhere on the host.
     private func section(of seed: WebURL, at target: WebURL, on page: WebURL) -> String? {
         let (own, parent): (Substring, Substring) = (Self.site(of: seed), Self.site(of: target))
         guard own.hasSuffix("." + parent) else { return nil }
-        let name: Substring = own.prefix { $0 != "." }
         let isHandle = { (segment: Substring) in segment.first == "@" || segment.first == "~" }
         let segments: [Substring] = target.path.split(separator: "/")
-        let last: Int? = segments.firstIndex { isHandle($0) || $0.lowercased() == name }
+        let last: Int? = segments.firstIndex(where: isHandle)
         if let last { return "/" + segments[...last].joined(separator: "/") }
         // A profile that redirects again, as to a login, does not open its platform either.
         let leavesProfile: Bool =
