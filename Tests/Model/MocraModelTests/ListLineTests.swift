@@ -43,6 +43,7 @@ struct ListLineTests {
     @Test(arguments: [
         ("id,url\n1,@1\n# 2,@2\n#3,@3\n4,@4\n", "/1 /4"), ("#1,@1\n2,@2\n,@3\n## 4,@4\n", "/2 /3"),
         ("#;url\n\"1\";@1\n#\"2\";@2\n# gone;@3\n", "/1"), ("id,url\n1,@1\n#N/A,@2\n#NV,@3\n", "/1 /2 /3"),
+        ("rank,url\n#1,@1\n#2,@2\n-,@3\n", "/1 /2 /3"),
         ("#1,@1\n#2,@2\n", "/1 /2"), ("id,url\n1,@1\nbarn,@2\n#3,@3\n", "/1 /2 /3"),
     ])
     func `a hash disables a row only in a numbered table`(text: String, paths: String) {

@@ -190,7 +190,8 @@ struct SeedLayout {
         return DelimitedRows.Shape(
             headerLine: headerLine, width: width, urlColumn: column,
             isPadded: DelimitedRows.isPadded(row.cells[column], in: row, delimiter: delimiter),
-            isNumbered: column > 0 && !keys.isEmpty && keys.allSatisfy { DelimitedRows.mayBeNumber($0.utf8) })
+            isNumbered: column > 0 && keys.contains { $0.contains(where: \.isNumber) }
+                && keys.allSatisfy { DelimitedRows.mayBeNumber($0.utf8) })
     }
 
     private var width: Int { header.isEmpty ? data.map(\.cells.count).max() ?? 0 : header.count }
