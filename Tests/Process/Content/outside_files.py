@@ -23,11 +23,11 @@ IMPATIENT = ("--patience=1s", "--set=crawler.request_max_retries=0")
     ids=["type", "in-memory", "link-check", "pattern", "all"],
 )
 def test_a_sites_download_redirects_are_followed_to_storage(lab: Lab, flags: list[str]) -> None:
-    cdn = Site(lab, {"/key2": PDF}, "127.0.0.3")
-    store = Site(lab, {"/key1": PDF, "/hop": redirect(cdn.url + "/key2")}, "127.0.0.2")
+    cdn = Site(lab, {"/file/2/": PDF}, "127.0.0.3")
+    store = Site(lab, {"/key1": PDF, "/hop": redirect(cdn.url + "/file/2/")}, "127.0.0.2")
     downloads = {"/download/1": redirect(store.url + "/key1"), "/download/2": redirect(store.url + "/hop")}
     crawl(lab, Site(lab, downloads | {"/": links(*downloads)}), "--save=out", "--strict", *flags)
-    assert files_in(lab.directory / "out") == {f"{store.folder}/key1.pdf", f"{cdn.folder}/key2.pdf"}
+    assert files_in(lab.directory / "out") == {f"{store.folder}/key1.pdf", f"{cdn.folder}/file/2/index.pdf"}
 
 
 def test_a_links_extension_counts_for_a_target_without_one(lab: Lab) -> None:

@@ -216,7 +216,11 @@ package struct FileSaving: Sendable {
 
     /// Whether the target of a redirect may be a wanted file, as far as the URLs tell.
     func mayBeWantedFile(_ url: WebURL, after chain: [WebURL]) -> Bool {
-        guard url.query != nil || !url.path.hasSuffix("/"),
+        // A folder is a page, unless it is named like a record, as `/file/4/` is.
+        let isFolder: Bool =
+            url.path.hasSuffix("/")
+            && url.path.split(separator: "/").last?.contains(where: \.isNumber) != true
+        guard url.query != nil || !isFolder,
             patterns.isEmpty || pattern(for: url, after: chain) != nil
         else { return false }
         let name = FileName(url, type: nil, disposition: nil)

@@ -41,7 +41,8 @@ struct DeferralCheck: Sendable {
                 hasRows = true
                 return try check.allows(url, deferredFor: reason)
             }
-            if hasRows || reason == .excluded && (!check.filter.isEmpty || !check.settings.turnRules.isEmpty) {
+            if hasRows || reason == .excluded && (!check.filter.isEmpty || !check.settings.turnRules.isEmpty)
+            {
                 try await writer.commit { $0.put(.meta, key, digest) }
             }
         }
