@@ -226,6 +226,11 @@ package struct CrawlOutputs {
         return names
     }
 
+    /// The columns of `--fields`, if every output has only those.
+    package var onlyColumns: [String]? {
+        outputs.allSatisfy { ["csv", "parquet"].contains($0.sink.format) } ? fields : nil
+    }
+
     /// A sink for each output. Files in `appending` are appended to. `directory` is the crawl's state
     /// directory.
     package func sinks(

@@ -17,8 +17,9 @@ extension CrawlPlan {
     /// Creates the output directories. Nil for a plain crawl.
     ///
     /// - Parameter state: The state directory; nil for a crawl without one.
+    /// - Parameter columns: The only fields that anything reads of an item; nil for all.
     package func openFeatures(
-        state: String?, canonicalization: URLCanonicalization = .default
+        state: String?, canonicalization: URLCanonicalization = .default, columns: [String]? = nil
     ) throws -> SiteFeatures? {
         let comparesBodies = changes != nil && ((select ?? []).isEmpty || content != nil)
         let languages = try languageDetector()
@@ -33,8 +34,10 @@ extension CrawlPlan {
         let path: String? = hasIndex ? try Self.indexPath(state: state) : nil
         let index: SiteIndex? = path.map(SiteIndex.init)
         if checksLinks, let path { Self.linkIndexes.withLock { $0[path] = index } }
+        var siteContent = try content?.content(index: index)
+        if let columns { siteContent?.limit(to: columns) }
         return SiteFeatures(
-            content: try content?.content(index: index), saving: try saving(),
+            content: siteContent, saving: try saving(),
             assets: files?.assetKinds ?? [],
             links: checksLinks
                 ? index.map { LinkRecorder(index: $0, canonicalization: canonicalization) } : nil,

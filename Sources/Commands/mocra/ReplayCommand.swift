@@ -88,7 +88,7 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
                 ExitError.wrongUse, "replay cannot write tar shards: give a .jsonl or .csv file with -o")
         }
         let summary: ArchiveReplay.Summary
-        let features = try plan.openFeatures(state: nil)
+        let features = try plan.openFeatures(state: nil, columns: outputs.onlyColumns)
         do {
             var replay = try replay(plan, features)
             replay.isConcurrent = plan.content?.dependsOnOrder != true

@@ -56,8 +56,8 @@ extension Response {
     }
 
     /// As `content`, after `convertDocument`.
-    package func loadedContent(_ format: ContentFormat, _ extent: ContentExtent) throws(ContentError)
-        -> PageContent
+    package func loadedContent(_ format: ContentFormat, _ extent: ContentExtent, withMetadata: Bool = true)
+        throws(ContentError) -> PageContent
     {
         if let converted = facts.searched.withLock({ $0.converted }) {
             return try converted.get().content(as: format, url: url)
@@ -69,7 +69,7 @@ extension Response {
                 code: "unsupported_type", cause: "the response has the type \(type?.essence ?? "(none)")",
                 remedy: "only HTML, plain text, Markdown, PDF, DOCX, ODT and EPUB have content")
         }
-        return document.content(as: format, extent)
+        return document.content(as: format, extent, withMetadata: withMetadata)
     }
 
     /// As `loadedContent`, computed once for several fields. An error becomes a warning about the page.

@@ -9,7 +9,17 @@ package struct SiteContent: Sendable {
     /// Set to write each page to a Markdown file.
     package var markdownDirectory: String?
 
+    private var readsMetadata = true
+    private var computesHash = true
+
     package init(format: ContentFormat) { self.format = format }
+
+    /// Leaves out the work for the fields of an item that no output has a column for. Call it last.
+    package mutating func limit(to columns: [String]) {
+        guard markdownDirectory == nil else { return }
+        readsMetadata = columns.contains(where: PageMetadata.fieldNames.contains)
+        computesHash = duplicates != nil || columns.contains("content_hash")
+    }
 
     /// The fields of one item.
     struct Fields: Sendable {
@@ -50,14 +60,14 @@ package struct SiteContent: Sendable {
         var fields = Fields(format: format)
         await response.convertDocument()
         do {
-            fields.content = try response.loadedContent(format, extent)
+            fields.content = try response.loadedContent(format, extent, withMetadata: readsMetadata)
         } catch {
             output.warn(error.warning(for: response.url))
             fields.failure = FetchFailure(kind: .parse, message: error.description, isRetryable: false)
             return fields
         }
         if let warning = fields.content.warning(for: response.url) { output.warn(warning) }
-        guard !fields.content.body.isEmpty else { return fields }
+        guard !fields.content.body.isEmpty, computesHash else { return fields }
         let hash = fields.content.hash
         fields.hash = hash
         output.notes[.heldCopy]?.contentHash = hash

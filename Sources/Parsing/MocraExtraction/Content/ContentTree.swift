@@ -5,23 +5,30 @@ internal import Synchronization
 
 extension HTMLDocument {
     /// Complexity: linear in the page.
-    package func content(as format: ContentFormat, _ extent: ContentExtent, tags: TagFilter = TagFilter())
-        -> PageContent
-    {
-        let wholePage = extent == .wholePage
-        let selection = extent == .precise ? withTree { $0.selection(isPrecise: true) } : contentSelection()
-        // The whole page includes the hidden parts that the selection keeps.
-        var written = wholePage ? selection.mask.map { max($0, 1) } : selection.mask
-        tags.apply(to: &written, in: self)
+    package func content(
+        as format: ContentFormat, _ extent: ContentExtent, tags: TagFilter = TagFilter(),
+        withMetadata: Bool = true
+    ) -> PageContent {
+        var selection: ContentSelection?
+        if extent != .wholePage {
+            selection = extent == .precise ? withTree { $0.selection(isPrecise: true) } : contentSelection()
+        }
+        var keep = selection?.mask ?? [UInt8](repeating: 1, count: nodeCount)
+        tags.apply(to: &keep, in: self)
         let resolver = LinkResolver(base: baseURL, queryEncoding: queryEncoding)
-        var content = write(format, root: 0, keep: written, resolver: resolver)
-        let stated = withTree { $0.metadata(keep: selection.mask, url: url.withoutCredentials.href) }
+        // The whole page includes the hidden parts that the selection keeps. A page without any needs none.
+        var content = write(format, root: 0, keep: keep, resolver: resolver) {
+            extent == .wholePage && self.contentSelection().mask[Int($0)] == ContentSelection.keptHidden
+        }
+        content.lettersLeftOut = selection?.lettersLeftOut ?? 0
+        guard withMetadata else { return content }
+        let mask = (selection ?? contentSelection()).mask
+        let stated = withTree { $0.metadata(keep: mask, url: url.withoutCredentials.href) }
         content.metadata = PageMetadata(
             headline: stated.headline, author: stated.author, published: stated.published,
             language: stated.language, description: stated.description,
             canonical: stated.canonical.flatMap(resolver.url), siteName: stated.siteName,
             image: stated.image.flatMap(resolver.url))
-        content.lettersLeftOut = wholePage ? 0 : selection.lettersLeftOut
         return content
     }
 
@@ -36,12 +43,15 @@ extension HTMLDocument {
         withExtendedLifetime(self) { unsafe PageTree.with(tree, body) }
     }
 
-    fileprivate func write(_ format: ContentFormat, root: UInt32, keep: [UInt8], resolver: LinkResolver)
-        -> PageContent
-    {
+    fileprivate func write(
+        _ format: ContentFormat, root: UInt32, keep: [UInt8], resolver: LinkResolver,
+        reveals: ((UInt32) -> Bool)? = nil
+    ) -> PageContent {
         let format: WrittenContent.Format = format == .text ? .text : format == .markdown ? .markdown : .html
         let written = withTree {
-            $0.write(format, root: root, keep: keep) { resolver.resolve($0, into: &$1) }
+            $0.write(
+                format, root: root, keep: keep, resolve: { resolver.resolve($0, into: &$1) }, reveals: reveals
+            )
         }
         var content = PageContent(body: written.text)
         content.isTruncated = written.isCut
