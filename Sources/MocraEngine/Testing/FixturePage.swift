@@ -66,8 +66,8 @@ public struct FixturePage: Sendable {
         try originals.locate(in: [path])
         for record in records {
             let response = try ArchivedResponse(record, originals: originals)
-            guard case .read(let url, let stored) = response else { continue }
-            let page = FixturePage(url, status: stored.status, headers: stored.headers, body: stored.body)
+            guard case .read(let url, let stored, let body) = response else { continue }
+            let page = FixturePage(url, status: stored.status, headers: stored.headers, body: Array(body))
             if pages.updateValue(page, forKey: url) == nil { order.append(url) }
         }
         return order.compactMap { pages[$0] }

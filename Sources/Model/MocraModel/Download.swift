@@ -31,12 +31,30 @@ public struct OwnedAnswer: Sendable {
     package var rendering: RenderResult?
     /// Nil unless mocra's own client has received it.
     package var connection: ConnectionFacts?
+    /// For a `Download`, it stands in for `body`.
+    fileprivate var sharedBody: ArraySlice<UInt8>?
 
     public init(status: Int, headers: [HeaderField] = [], body: [UInt8] = []) {
         self.status = status
         self.headers = headers
         self.body = body
         self.wireBytes = body.count
+    }
+
+    /// What makes a `Download` whose body is a part of a larger buffer, without a copy.
+    package func sharing(_ body: ArraySlice<UInt8>) -> OwnedAnswer {
+        var answer = self
+        answer.sharedBody = body
+        return answer
+    }
+
+    fileprivate var bodySlice: ArraySlice<UInt8> { sharedBody ?? body[...] }
+
+    fileprivate func withBody<Result, Failure: Error>(_ read: (RawSpan) throws(Failure) -> Result)
+        throws(Failure) -> Result
+    {
+        guard let shared = sharedBody else { return try unsafe read(body.span.bytes) }
+        return try unsafe read(shared.span.bytes)
     }
 }
 
@@ -117,7 +135,7 @@ public struct Download: ~Copyable, Sendable {
         status = answer.status
         timing = answer.timing
         wireBytes = answer.wireBytes
-        bodyBytes = answer.spool?.size ?? answer.savedFile?.size ?? answer.body.count
+        bodyBytes = answer.spool?.size ?? answer.savedFile?.size ?? answer.bodySlice.count
         isTruncated = answer.isTruncated
         remoteAddress = answer.remoteAddress
         origin = answer.origin
@@ -170,10 +188,21 @@ public struct Download: ~Copyable, Sendable {
         }
     }
 
+    /// The body, if it can outlive the response without a copy.
+    var ownedBody: ArraySlice<UInt8>? {
+        switch content {
+        case .lease: return nil
+        case .owned(let answer): return answer.bodySlice
+        }
+    }
+
     /// A copy that holds no receive buffers.
     package borrowing func owned() -> OwnedAnswer {
         switch content {
-        case .owned(let answer): return answer
+        case .owned(let answer):
+            var whole = answer
+            if let shared = whole.sharedBody.take() { whole.body = Array(shared) }
+            return whole
         case .lease(let response):
             var answer = OwnedAnswer(status: status, body: response.bodyCopy())
             response.forEachHeader { answer.headers.append(HeaderField($0, $1)) }
@@ -214,7 +243,7 @@ public struct Download: ~Copyable, Sendable {
     package borrowing func withBodyStart<Result>(_ read: (RawSpan) -> Result) -> Result {
         switch content {
         case .lease(let response): return response.withBodyStart(read)
-        case .owned(let answer): return unsafe read(answer.body.span.bytes)
+        case .owned(let answer): return answer.withBody(read)
         }
     }
 
@@ -222,7 +251,7 @@ public struct Download: ~Copyable, Sendable {
     package borrowing func withBodyStart<Result>(count: Int, _ read: (RawSpan) -> Result) -> Result {
         switch content {
         case .lease(let response): return response.withBodyStart(count: count, read)
-        case .owned(let answer): return unsafe read(answer.body.span.bytes)
+        case .owned(let answer): return answer.withBody(read)
         }
     }
 
@@ -259,7 +288,7 @@ public struct Download: ~Copyable, Sendable {
             page.responseHead = HTTPHead.make(
                 status: answer.status, fields: answer.headers.map { ($0.name, $0.value) })
             page.spool = answer.spool
-            if answer.spool == nil { page.body = answer.body }
+            if answer.spool == nil { page.body = Array(answer.bodySlice) }
         }
         page.isTruncated = isTruncated && page.spool == nil
         page.address = remoteAddress
@@ -274,7 +303,7 @@ public struct Download: ~Copyable, Sendable {
     ) throws(Failure) -> Result {
         switch content {
         case .lease(let response): return try response.withBody(read)
-        case .owned(let answer): return try unsafe read(answer.body.span.bytes)
+        case .owned(let answer): return try answer.withBody(read)
         }
     }
 }

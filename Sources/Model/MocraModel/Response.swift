@@ -206,7 +206,8 @@ extension Response {
             let type = contentType
             return withBody {
                 HTMLDocument(
-                    $0, url: url, contentType: type, faults: facts.faults, recordsLinks: !facts.isScanned)
+                    $0, url: url, contentType: type, faults: facts.faults, recordsLinks: !facts.isScanned,
+                    storage: download.ownedBody)
             }
         }
     }

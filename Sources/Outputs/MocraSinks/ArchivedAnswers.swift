@@ -96,8 +96,8 @@ package struct ArchivedAnswers: ~Copyable {
             case .metadata:
                 let id = waiting?.record.field("WARC-Record-ID")
                 guard let id, record.field("WARC-Concurrent-To") == id else { continue }
-                waiting?.facts = ArchivedFacts(WARCRecord.fields(ofBlock: record.block))
-            case .warcinfo: crawl = WARCRecord.fields(ofBlock: record.block)
+                waiting?.facts = ArchivedFacts(WARCRecord.fields(ofBlock: Array(record.block)))
+            case .warcinfo: crawl = WARCRecord.fields(ofBlock: Array(record.block))
             case .request, .continuation, nil: break
             }
         }

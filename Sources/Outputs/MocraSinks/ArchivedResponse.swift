@@ -8,15 +8,17 @@ extension WARCRecord {
 
     /// The HTTP head at the start of the block. A bare record counts as status 200.
     var httpHead: HTTPHead.Parsed? {
-        guard isBare else { return HTTPHead.read(block) }
+        guard isBare else { return HTTPHead.read(slice: block) }
         let type = field("Content-Type") ?? "application/octet-stream"
-        return HTTPHead.Parsed(status: 200, fields: [(name: "Content-Type", value: type)], end: 0)
+        return HTTPHead.Parsed(
+            status: 200, fields: [(name: "Content-Type", value: type)], end: block.startIndex)
     }
 }
 
 /// What a `response`, `revisit`, `resource` or `conversion` record stands for.
 package enum ArchivedResponse {
-    case read(WebURL, OwnedAnswer)
+    /// The body is apart from the rest of the response, so that it can stay in the record's buffer.
+    case read(WebURL, OwnedAnswer, body: ArraySlice<UInt8>)
     case unreadable(reason: String)
 
     /// Where a decoded body is cut. Each core may be decoding one.
@@ -45,7 +47,7 @@ package enum ArchivedResponse {
         guard var head = payload.httpHead else {
             return .unreadable(reason: "the record has no HTTP response")
         }
-        let body: (bytes: [UInt8], isComplete: Bool)
+        let body: (bytes: ArraySlice<UInt8>, isComplete: Bool)
         do {
             body = try Self.body(in: payload.block, after: head)
         } catch {
@@ -57,23 +59,24 @@ package enum ArchivedResponse {
         head = between?.httpHead ?? head
         if record.kind == .revisit, let own = record.httpHead, own.status != 304 { head = own }
         let headers = HTTPHead.asReceived(head.fields).map { HeaderField($0.name, $0.value) }
-        var answer = OwnedAnswer(status: head.status, headers: headers, body: body.bytes)
+        var answer = OwnedAnswer(status: head.status, headers: headers)
+        answer.wireBytes = body.bytes.count
         answer.isTruncated =
             !body.isComplete || payload.field("WARC-Truncated") != nil
             || payload.field("WARC-Segment-Number") != nil
-        return .read(url, answer)
+        return .read(url, answer, body: body.bytes)
     }
 
     /// Decodes the body. Some writers store it already decoded under the original headers, so the transfer
     /// and content codings may not apply.
-    private static func body(in block: [UInt8], after head: HTTPHead.Parsed) throws(ContentDecoding.Failure)
-        -> (
-            bytes: [UInt8], isComplete: Bool
-        )
+    private static func body(in block: ArraySlice<UInt8>, after head: HTTPHead.Parsed)
+        throws(ContentDecoding.Failure) -> (bytes: ArraySlice<UInt8>, isComplete: Bool)
     {
-        var body = (bytes: Array(block.dropFirst(head.end)), isComplete: true)
+        var body = (bytes: block[head.end...], isComplete: true)
         if head.value("transfer-encoding")?.lowercased().contains("chunked") ?? false {
-            body = HTTPHead.unchunked(body.bytes) ?? body
+            if let joined = HTTPHead.unchunked(Array(body.bytes)) {
+                body = (joined.bytes[...], joined.isComplete)
+            }
         } else if let length = head.value("content-length").flatMap({ Int($0) }) {
             body.isComplete = body.bytes.count >= length
         }
@@ -82,10 +85,14 @@ package enum ArchivedResponse {
         let result = Result { () throws(ContentDecoding.Failure) in
             try ContentDecoding.decode(stored.span, encoding: encoding, bytesMax: decodedBytesMax)
         }
-        if case .success(let decoded) = result, decoded.isComplete { return (decoded.bytes, body.isComplete) }
+        if case .success(let decoded) = result, decoded.isComplete {
+            return (decoded.bytes[...], body.isComplete)
+        }
         let isText = stored.prefix(512).allSatisfy { $0 >= 0x20 || 0x09...0x0D ~= $0 }
-        let lacksMagic = encoding.lowercased() == "gzip" && stored[0] != 0x1F
+        let lacksMagic = encoding.lowercased() == "gzip" && stored.first != 0x1F
         // Content-Length then describes the compressed body, which says nothing about this one.
-        return isText || lacksMagic ? (stored, true) : try result.get()
+        if isText || lacksMagic { return (stored, true) }
+        let partial = try result.get()
+        return (partial.bytes[...], partial.isComplete)
     }
 }

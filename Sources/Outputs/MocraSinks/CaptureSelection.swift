@@ -68,6 +68,6 @@ package struct CaptureSelection {
         guard record.kind != .conversion, let head = record.httpHead else { return record.kind == .revisit }
         let hasContent = 200..<300 ~= head.status && head.status != 206
         if record.kind == .revisit { return hasContent || head.status == 304 }
-        return hasContent && head.end < record.block.count && record.field("WARC-Truncated") == nil
+        return hasContent && head.end < record.block.endIndex && record.field("WARC-Truncated") == nil
     }
 }

@@ -15,7 +15,7 @@ enum WARCIndex {
             guard record.kind == .response || record.kind == .revisit, let url = record.url,
                 let date = record.field("WARC-Date")
             else { return nil }
-            let head = HTTPHead.read(record.block)
+            let head = HTTPHead.read(slice: record.block)
             let type = ContentType.field(in: (head?.fields ?? []).map { HeaderField($0.name, $0.value) })
             let mime =
                 record.kind == .revisit

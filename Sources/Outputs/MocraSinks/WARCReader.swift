@@ -43,6 +43,8 @@ package struct WARCReader: ~Copyable {
 
     private static let headBytesMax = 64 << 10
     private static let pieceBytes = 64 << 10
+    /// What is read beyond a large block, for its terminator and the next record's header.
+    private static let nextHeadBytes = 2 << 10
     private static let magic = Array("WARC/".utf8)
     private static let terminator: [UInt8] = [0x0D, 0x0A, 0x0D, 0x0A]
     /// Enough to recognise a version line, or a record's terminator with the start of the next record.
@@ -139,10 +141,19 @@ package struct WARCReader: ~Copyable {
         var record = WARCRecord(fields: head.fields, block: [])
         var rest = head.length
         var tail: [UInt8] = []
+        // The file is known to have the whole block, so one read can bring it.
+        if checksLength, !checksAfterBlock, rest <= blockBytesMax, rest > content.count - position {
+            _ = try fill(count: rest - (content.count - position) + Self.nextHeadBytes)
+        }
         while rest > 0 {
             let count = min(rest, content.count - position)
-            let room = min(count, blockBytesMax - record.block.count)
-            record.block += content[position..<position + room]
+            let part = content[position..<position + min(count, blockBytesMax - record.block.count)]
+            // Sharing keeps all of the buffer in memory, so the block must nearly fill it.
+            if part.count == head.length, part.count >= content.capacity - content.capacity / 4 {
+                record.block = part
+            } else {
+                record.block += part
+            }
             if checksAfterBlock {
                 tail += content[position..<position + count].dropFirst(max(0, rest - Self.pieceBytes))
             }
@@ -395,23 +406,33 @@ package struct WARCReader: ~Copyable {
 
     /// Appends a chunk of the file to `input`. Returns false at the end of the file.
     private mutating func read() throws(WARCError) -> Bool {
-        input.removeFirst(inputPosition)
+        var bytes = exchange(&input, with: [])
+        defer { input = bytes }
+        bytes.removeFirst(inputPosition)
         inputPosition = 0
-        let before = input.count
+        return try read(Self.pieceBytes, onto: &bytes)
+    }
+
+    /// Appends up to `count` bytes of the file. Returns false at its end.
+    private mutating func read(_ count: Int, onto bytes: inout [UInt8]) throws(WARCError) -> Bool {
+        let before = bytes.count
         var failure: Int32 = 0
-        input += try readSealed(from: inputEnd, bytesMax: Self.pieceBytes)
-        input += unsafe [UInt8](unsafeUninitializedCapacity: Self.pieceBytes) { [sealed] buffer, count in
-            while sealed == nil {
-                let read = unsafe Glibc.read(descriptor, buffer.baseAddress, buffer.count)
-                if read < 0, errno == EINTR { continue }
-                if read < 0 { failure = errno }
-                count = max(0, read)
-                return
+        if sealed != nil {
+            bytes += try readSealed(from: inputEnd, bytesMax: count)
+        } else {
+            bytes.append(addingCapacity: count) { [descriptor] output in
+                unsafe output.withUnsafeMutableBufferPointer { buffer, filled in
+                    var read: Int
+                    repeat {
+                        read = unsafe Glibc.read(descriptor, buffer.baseAddress! + filled, count)
+                    } while read < 0 && errno == EINTR
+                    if read < 0 { failure = errno } else { filled += read }
+                }
             }
         }
         guard failure == 0 else { throw .cannotRead(path: path, reason: JSONLinesFile.reason(failure)) }
-        inputEnd += input.count - before
-        return input.count > before
+        inputEnd += bytes.count - before
+        return bytes.count > before
     }
 
     /// Reads decrypted bytes. Empty for an unencrypted file.
@@ -497,14 +518,19 @@ package struct WARCReader: ~Copyable {
     }
 
     /// Drops consumed content and appends more. Returns false at the end of the file or gzip member.
-    private mutating func fill() throws(WARCError) -> Bool {
+    ///
+    /// - Parameter count: The most to read of a plain file.
+    private mutating func fill(count: Int = Self.pieceBytes) throws(WARCError) -> Bool {
         if position > 0 {
-            content.removeFirst(position)
+            // A record may share the old buffer.
+            content = Array(content[position...])
             position = 0
         }
         guard members != nil else {
-            guard try hasInput() else { return false }
-            content += input[inputPosition...]
+            var bytes = exchange(&content, with: [])
+            defer { content = bytes }
+            guard inputPosition < input.count else { return try read(count, onto: &bytes) }
+            bytes += input[inputPosition...]
             inputPosition = input.count
             return true
         }

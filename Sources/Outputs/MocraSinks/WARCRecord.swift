@@ -10,11 +10,12 @@ package struct WARCRecord: Sendable {
 
     /// The header fields in order, with their original case.
     var fields: [(name: String, value: String)]
-    var block: [UInt8]
+    /// A record that was read may share its reader's buffer.
+    var block: ArraySlice<UInt8>
 
     init(fields: [(name: String, value: String)], block: [UInt8]) {
         self.fields = fields
-        self.block = block
+        self.block = block[...]
     }
 
     /// Creates a record with the common fields. `bytes` adds `Content-Length`.
@@ -25,7 +26,7 @@ package struct WARCRecord: Sendable {
             ("WARC-Type", kind.rawValue), ("WARC-Record-ID", Self.name(id)), ("WARC-Date", "\(date)"),
             ("WARC-Block-Digest", Self.name(digest ?? SHA1Digest(of: block.span))),
         ]
-        self.block = block
+        self.block = block[...]
     }
 
     /// The first field of that name, in any case.

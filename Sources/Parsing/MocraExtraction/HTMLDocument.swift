@@ -12,7 +12,7 @@ internal import Synchronization
 /// }
 /// ```
 ///
-/// Ownership: owns a copy of the page, so the document and its nodes may outlive the response.
+/// Ownership: keeps the bytes of the page, so the document and its nodes may outlive the response.
 ///
 /// Errors: none; any bytes are a document.
 ///
@@ -32,6 +32,8 @@ internal import Synchronization
     /// The page's URL. Relative links resolve against it, unless the page has a `base`.
     public let url: WebURL
     private let text: UnsafeMutableBufferPointer<UInt8>
+    /// The body that `text` lies in, which is never changed and so never moves. Nil if `text` is a copy.
+    private let storage: ArraySlice<UInt8>?
     /// The page's length. `text` may continue with merged attributes.
     let bytesCount: Int
     let tree: UnsafeMutablePointer<mocra_html_tree>
@@ -66,20 +68,26 @@ internal import Synchronization
     /// A response body, which may be HTML or XML.
     ///
     /// - Parameter recordsLinks: Whether `HTMLExtractor.scan` is to get the page's links from the document.
+    /// - Parameter storage: The array that `bytes` are lent from. A page in UTF-8 stays there.
     package convenience init(
         _ bytes: RawSpan, url: WebURL, contentType: ContentType?, faults: ExtractionFaults,
-        recordsLinks: Bool = false
+        recordsLinks: Bool = false, storage: ArraySlice<UInt8>? = nil
     ) {
+        var shared: ArraySlice<UInt8>?
         var syntax = MarkupSyntax.html
         var entities: XMLEntities?
         let (copy, queryEncoding) = unsafe HTMLText.with(bytes, charset: contentType?.charset) {
             text, encoding in
             syntax = unsafe MarkupSyntax(of: text, contentType: contentType)
             if syntax == .xml { entities = unsafe XMLEntities(expanding: text) }
-            guard let entities else { return unsafe (Self.copy(text), encoding) }
-            return unsafe (Self.copy(entities.text), encoding)
+            if let entities { return unsafe (Self.copy(entities.text), encoding) }
+            guard let storage, unsafe Self.isEnd(text, of: storage) else {
+                return unsafe (Self.copy(text), encoding)
+            }
+            shared = storage
+            return unsafe (UnsafeMutableBufferPointer(mutating: text), encoding)
         }
-        unsafe self.init(copy, url, queryEncoding, syntax, faults, recordsLinks: recordsLinks)
+        unsafe self.init(copy, url, queryEncoding, syntax, faults, recordsLinks: recordsLinks, in: shared)
         if entities?.isComplete == false {
             faults.warn(
                 CrawlWarning("xml_entity", example: url.href))
@@ -105,9 +113,18 @@ internal import Synchronization
         return unsafe UnsafeMutableBufferPointer(rebasing: copy[..<text.count])
     }
 
+    /// Whether the text is the last bytes of the storage itself, and not a decoded copy.
+    private static func isEnd(_ text: UnsafeBufferPointer<UInt8>, of storage: ArraySlice<UInt8>) -> Bool {
+        guard !text.isEmpty, text.count <= storage.count else { return false }
+        return unsafe storage.suffix(text.count).withUnsafeBufferPointer {
+            unsafe $0.baseAddress == text.baseAddress
+        }
+    }
+
     private init(
         _ text: UnsafeMutableBufferPointer<UInt8>, _ url: WebURL, _ queryEncoding: URLQueryEncoding,
-        _ syntax: MarkupSyntax, _ faults: ExtractionFaults, recordsLinks: Bool = false
+        _ syntax: MarkupSyntax, _ faults: ExtractionFaults, recordsLinks: Bool = false,
+        in storage: ArraySlice<UInt8>? = nil
     ) {
         self.syntax = syntax
         textBytesLeft = Atomic(64 << 20 + 64 * text.count)
@@ -128,7 +145,10 @@ internal import Synchronization
             }
         unsafe linkTokens = links
         precondition(result == 0, "no memory for a page of \(text.count) bytes")
-        unsafe self.text = tree.pointee.late_count == 0 ? text : RepeatedTags.merge(in: tree, text)
+        let isMerged = unsafe tree.pointee.late_count > 0
+        unsafe self.text = isMerged ? RepeatedTags.merge(in: tree, text) : text
+        if isMerged, storage == nil { unsafe text.deallocate() }
+        self.storage = isMerged ? nil : storage
         var search = unsafe mocra_html_search()
         unsafe mocra_html_search_init(&search, tree)
         state = Mutex(unsafe State(search: search))
@@ -140,7 +160,7 @@ internal import Synchronization
         unsafe mocra_html_link_tokens_free(&links)
         unsafe mocra_html_tree_free(tree)
         unsafe tree.deallocate()
-        unsafe text.deallocate()
+        if storage == nil { unsafe text.deallocate() }
     }
 
     /// The selector's matches, in document order. An invalid selector matches nothing, and fails the page

@@ -5,8 +5,7 @@ internal import CMocraHTML
 /// Source: HTML Standard, section 13.2.6.4.7.
 enum RepeatedTags {
     /// A node's attributes are one range of the text, so the merged lists are written after the page's end.
-    ///
-    /// - Parameter text: Freed, since the result replaces it.
+    /// Returns that longer copy, which the tree then points into.
     static func merge(
         in tree: UnsafeMutablePointer<mocra_html_tree>, _ text: UnsafeMutableBufferPointer<UInt8>
     )
@@ -28,7 +27,6 @@ enum RepeatedTags {
         let longer = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: all.count)
         _ = unsafe longer.initialize(from: all)
         unsafe tree.pointee.data = UnsafePointer(longer.baseAddress)
-        unsafe text.deallocate()
         return unsafe longer
     }
 

@@ -43,12 +43,12 @@ struct OriginContent {
 
     /// Nil for a response that would give no item, or would lead the crawler away from the origin.
     private static func page(of response: ArchivedResponse) -> Page? {
-        guard case .read(let url, let answer) = response, answer.status == 200, !answer.isTruncated,
-            answer.body.count < recordBytesMax,
+        guard case .read(let url, let answer, let stored) = response, answer.status == 200,
+            !answer.isTruncated, stored.count < recordBytesMax,
             let field = answer.headers.first(where: { $0.name.lowercased() == "content-type" }),
             let type = ContentType.parse(field.value), type.isHTML
         else { return nil }
-        let body = answer.body
+        let body = Array(stored)
         let facts = unsafe HTMLExtractor.facts(of: body.span.bytes, documentURL: url, charset: type.charset)
         guard !facts.robots.contains(where: { $0.name.lowercased() == "robots" }),
             !facts.links.contains(where: { $0.kind == .metaRefresh })

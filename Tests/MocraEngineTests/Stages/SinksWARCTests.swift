@@ -59,7 +59,7 @@ struct SinksWARCTests {
             #expect(answer.field("WARC-Refers-To") == answers[0].field("WARC-Record-ID"))
             #expect(answer.field("WARC-Refers-To-Target-URI") == "http://a.test/1")
             #expect(answer.field("WARC-Payload-Digest") == answers[0].field("WARC-Payload-Digest"))
-            #expect(HTTPHead.read(answer.block)?.status == 200)
+            #expect(HTTPHead.read(slice: answer.block)?.status == 200)
         }
         let index = try lines(directory.file("a.cdxj"))
         #expect(index.count == 5 && index == index.sorted())

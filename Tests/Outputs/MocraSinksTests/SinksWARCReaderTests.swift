@@ -120,7 +120,7 @@ struct SinksWARCReaderTests {
         }
         let cut = try read(bytes, blockBytesMax: 10)
         #expect(cut.error == nil)
-        #expect(cut.entries.map(\.record.block) == records.map { Array($0.block.prefix(10)) })
+        #expect(cut.entries.map(\.record.block) == records.map { $0.block.prefix(10) })
         #expect(cut.entries.map(\.isCut) == records.map { $0.block.count > 10 })
     }
 
@@ -198,7 +198,7 @@ struct SinksWARCReaderTests {
             let noise = (0..<round % 5).map { _ in UInt8.random(in: 0...255, using: &random) }
             parts[2].replaceSubrange(start..<end, with: noise)
             var reader = try WARCReader(path: try directory.write("a.warc", Array(parts.joined())))
-            var blocks: [[UInt8]] = []
+            var blocks: [ArraySlice<UInt8>] = []
             while let entry = try reader.nextIntact().entry { blocks.append(entry.record.block) }
             let lost = [0, 1, 3, 4].filter { !blocks.contains(records[$0].block) }
             #expect(lost == [], "round \(round), bytes \(start)..<\(end)")

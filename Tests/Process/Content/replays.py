@@ -54,6 +54,35 @@ def test_another_tools_pages_replay_beside_our_own(lab: Lab) -> None:
     assert titles(items) == ["ours"] and "repeated captures skipped: 1" in log
 
 
+@pytest.mark.parametrize("columns", ["markdown", "markdown,content_hash", "headline,markdown"])
+def test_chosen_columns_have_the_values_of_whole_rows(lab: Lab, columns: str) -> None:
+    answer = "<p>" + "The ferry leaves the harbour at noon, and it takes an hour to reach the island. " * 3
+    body = f"<main><h1>Ferries</h1>{answer}<p>When does it return?</p><div hidden>{answer} Folded.</div>"
+    (lab.directory / "a.warc.gz").write_bytes(record("response", "/", page("Ferries") + body))
+    flags = ["--warc", "a.warc.gz", "--content", "markdown", "--whole-page"]
+    [item], _ = replay(lab, *flags)
+    assert "Folded" in item["markdown"]
+    replay(lab, *flags, "-o", "rows.csv", "--fields", columns)
+    with open(lab.directory / "rows.csv", newline="") as rows:
+        assert list(csv.DictReader(rows)) == [{name: item[name] for name in columns.split(",")}]
+    replay(lab, *flags, "-o", "more.csv", "--fields", columns, "-o", "rows.jsonl")
+    [beside] = read_items(lab.directory / "rows.jsonl")
+    assert (beside["headline"], beside["content_hash"]) == ("Ferries", item["content_hash"])
+
+
+@pytest.mark.parametrize("start", ["", "\ufeff", "<body class=a><body id=b>"])
+def test_large_plain_records_keep_their_own_bodies(lab: Lab, start: str) -> None:
+    sizes = [10, 70_000, 300_000, 5, 65_000, 200_000]
+    data = b""
+    for size in sizes:
+        block = f"HTTP/1.1 200 OK\r\nContent-Type: text/html\r\n\r\n{start}<p>{'x' * size}<h1>{size}".encode()
+        head = f"WARC-Type: response\r\nWARC-Target-URI: http://a.test/{size}\r\nContent-Length: {len(block)}"
+        data += f"WARC/1.1\r\n{head}\r\n\r\n".encode() + block + b"\r\n\r\n"
+    (lab.directory / "a.warc").write_bytes(data)
+    items, _ = replay(lab, "--warc", "a.warc", "--select", "size=css:h1", "--select", "text=css:p")
+    assert [(item["size"], item["text"]) for item in items] == [(str(size), "x" * size) for size in sizes]
+
+
 def test_the_pages_of_another_module_are_counted(lab: Lab) -> None:
     site = Site(lab, {"/": article("site"), "/listed": article("listed")})
     run(lab, "crawl", site.url, *FAST, "--no-state", "-o", "site.warc.gz")

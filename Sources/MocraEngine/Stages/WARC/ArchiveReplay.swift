@@ -351,7 +351,8 @@ public struct ArchiveReplay: Sendable {
     {
         var summary = Summary()
         switch stored {
-        case .read(let url, let response):
+        case .read(let url, let head, let body):
+            let response = head.sharing(body)
             let purposes = module.purposes(under: usage)
             guard !purposes.isEmpty,
                 let reason = OriginUsage().preferences(for: url, Download(response)).reason(against: purposes)

@@ -19,7 +19,7 @@ package enum HTTPHead {
         // Other readers expect the status line at the very start.
         var changes = head.first != UInt8(ascii: "H")
         var hasLength = false
-        for line in self.lines(head).lines {
+        for line in self.lines(head[...]).lines {
             switch name(of: line) {
             case "transfer-encoding": break
             case "content-encoding" where isDecoded && value(of: line).lowercased() != "identity": break
@@ -68,16 +68,20 @@ package enum HTTPHead {
     }
 
     /// The final response's status and fields, and where its body begins; nil if this is not a response.
-    package static func read(_ message: [UInt8]) -> Parsed? {
-        var head = read(message, from: 0)
-        while let interim = head, interim.status < 200, let next = read(message, from: interim.end) {
+    package static func read(_ message: [UInt8]) -> Parsed? { read(slice: message[...]) }
+
+    /// The same, where `end` is an index of the slice.
+    package static func read(slice message: ArraySlice<UInt8>) -> Parsed? {
+        let message = message.prefix(bytesMax)
+        var head = readFirst(message)
+        while let interim = head, interim.status < 200, let next = readFirst(message[interim.end...]) {
             head = next
         }
         return head
     }
 
-    private static func read(_ message: [UInt8], from start: Int) -> Parsed? {
-        let (lines, end) = lines(message, from: start)
+    private static func readFirst(_ message: ArraySlice<UInt8>) -> Parsed? {
+        let (lines, end) = lines(message)
         guard let first = lines.first, text(first.prefix(5)).uppercased() == "HTTP/" else { return nil }
         let code = first.drop { $0 > 0x20 }.drop { $0 <= 0x20 }.prefix { 48...57 ~= $0 }
         guard let status = Int(text(code)), 100...999 ~= status else { return nil }
@@ -130,15 +134,13 @@ package enum HTTPHead {
 
     /// Lines with their ends, and the offset after the empty line. Like the fetch core, it skips leading
     /// white space or a byte order mark, and ends a line at a CR alone.
-    private static func lines(_ message: [UInt8], from offset: Int = 0) -> (
-        lines: [ArraySlice<UInt8>], end: Int
-    ) {
+    private static func lines(_ message: ArraySlice<UInt8>) -> (lines: [ArraySlice<UInt8>], end: Int) {
         let message = message.prefix(bytesMax)
         var lines: [ArraySlice<UInt8>] = []
         lines.reserveCapacity(16)
-        var start = message[offset...].prefix(4).prefix { $0 <= 0x20 || $0 >= 0x80 }.endIndex
-        while start < message.count {
-            let end = message[start...].firstIndex(of: 0x0A).map { $0 + 1 } ?? message.count
+        var start = message.prefix(4).prefix { $0 <= 0x20 || $0 >= 0x80 }.endIndex
+        while start < message.endIndex {
+            let end = message[start...].firstIndex(of: 0x0A).map { $0 + 1 } ?? message.endIndex
             var line = message[start..<end]
             start = end
             if line.last == 0x0A, line.count == 1 || line.count == 2 && line.first == 0x0D { break }
