@@ -165,7 +165,7 @@ private struct PDFPageWriter {
             !tail.contains(byte: "-")
         else { return false }
         // Lead bytes 0xc3 to 0xd1 begin Latin, Greek and Cyrillic letters.
-        guard tail.first.isSmallLetter || (0xc3...0xd1).contains(tail.first) else { return false }
+        guard tail.first.isLowerASCII || (0xc3...0xd1).contains(tail.first) else { return false }
         return !compounds.contains(head: head, tail: tail)
     }
 

@@ -43,7 +43,7 @@ extension Span<UInt8> {
             let words = extracting(rest).wordCount
             if isByline {
                 let isNameToo = lead.count == 2 || lead.equals("per")
-                if words == 0 || !isNameToo || (words > 1 && first.isSmallLetter) { return rest }
+                if words == 0 || !isNameToo || (words > 1 && first.isLowerASCII) { return rest }
             } else if words != 1, language.count == 2 || language[orZero: 2] == "-",
                 Bytes(languages).firstIndex(of: language.prefix(2)) != nil
             {

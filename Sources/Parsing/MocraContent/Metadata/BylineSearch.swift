@@ -261,7 +261,7 @@ struct BylineSearch: ~Escapable {
         let label = previous.count > Self.labelBytesMax ? Bytes() : previous.trimmed(of: " :")
         if Score.text - penalty > author.score {
             let lead = text.leadLength(language: language)
-            let isLed = lead > 0 && lead < text.count && !text[lead].isSmallLetter
+            let isLed = lead > 0 && lead < text.count && !text[lead].isLowerASCII
             let followsLead = !label.isEmpty && label.leadLength(language: language) == label.count
             if isLed || followsLead, author.admits(Score.text - penalty), !tree.isMidSentence(node) {
                 let decoded = ShortText(node, in: tree)
@@ -329,7 +329,7 @@ struct BylineSearch: ~Escapable {
             {
                 return words <= 2
             }
-            if tree[node].tag == .a { return words <= 2 && text.first.isSmallLetter }
+            if tree[node].tag == .a { return words <= 2 && text.first.isLowerASCII }
         }
         return false
     }
@@ -338,7 +338,7 @@ struct BylineSearch: ~Escapable {
     /// too, so the element has to read as a name, and to stand out as a link or within the phrase's line.
     private func introduces(_ phrase: Bytes, of label: Node, _ element: Node, within root: Node) -> Bool {
         guard phrase.last >= UInt8(ascii: "A"), !tree[element].tag.isSpecial else { return false }
-        if let space = phrase.dropLast().firstIndex(of: " "), !phrase[space + 1].isSmallLetter {
+        if let space = phrase.dropLast().firstIndex(of: " "), !phrase[space + 1].isLowerASCII {
             return false
         }
         let isLink = tree[element].tag == .a
@@ -440,7 +440,7 @@ extension Span<UInt8> {
         guard !isEmpty,
             !contains(anyOf: [" a ", " the ", " into ", " to ", " is ", " was ", " that ", " which "])
         else { return false }
-        return lastWord().count == count || !lastWord().first.isSmallLetter
+        return lastWord().count == count || !lastWord().first.isLowerASCII
     }
 
     /// Two to four words without digits or signs, of which the first and the last are not in lower case.
@@ -449,6 +449,6 @@ extension Span<UInt8> {
         guard (1...4).contains(wordCount), !last.isEmpty,
             firstIndex(where: { $0 < UInt8(ascii: "A") && !$0.isOne(of: " .-'") }) == nil
         else { return false }
-        return last.count == count ? mayBeOneWord : !first.isSmallLetter && !last.first.isSmallLetter
+        return last.count == count ? mayBeOneWord : !first.isLowerASCII && !last.first.isLowerASCII
     }
 }

@@ -12,8 +12,8 @@ extension UInt8 {
     /// A space, or a control character below it.
     var isSpace: Bool { self <= 0x20 }
     var isDigit: Bool { self &- 0x30 < 10 }
-    var isLetter: Bool { (self | 0x20).isSmallLetter }
-    var isSmallLetter: Bool { self &- 0x61 < 26 }
+    var isLetter: Bool { (self | 0x20).isLowerASCII }
+    var isLowerASCII: Bool { self &- 0x61 < 26 }
     var isCapital: Bool { self &- 0x41 < 26 }
     var isAlphanumeric: Bool { isLetter || isDigit }
     /// A byte of UTF-8 that is not the first of its character.

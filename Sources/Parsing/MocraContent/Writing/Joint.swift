@@ -29,7 +29,7 @@ struct Joint {
             }
             self = Joint()
             followsDigit = text.last.isDigit
-            followsWord = text.last.isSmallLetter && text[orZero: text.count - 2].isSmallLetter
+            followsWord = text.last.isLowerASCII && text[orZero: text.count - 2].isLowerASCII
             return
         }
         guard followsDigit || followsWord else { return }
@@ -78,7 +78,7 @@ struct Joint {
     /// A card puts a maker, a name and a price into elements of their own, with no space between them. A lone
     /// capital may be a unit or a part of a name, so it stays where it is.
     private func beginsOwnField(_ text: Bytes, in page: Page) -> Bool {
-        guard text.first.isDigit || (text.first.isCapital && text[orZero: 1].isSmallLetter) else {
+        guard text.first.isDigit || (text.first.isCapital && text[orZero: 1].isLowerASCII) else {
             return false
         }
         return page[opened].role == .inline && page[closed].role != .code && !areRuns(in: page.tree)
