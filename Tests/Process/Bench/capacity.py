@@ -40,7 +40,7 @@ def test_default_command_needs_no_other_program_and_ignores_settings(lab: Lab) -
     names = ["Titles", "WARC", "Markdown", "Markdown and WARC", "Refresh"]
     assert re.findall(r"^\[\d/5\] ([\w ]+),", done.stderr, re.M) == names
     for name in names:
-        is_disturbed = re.search(rf"^{name}  .*other programs$", done.stdout, re.M)
+        is_disturbed = re.search(rf"^\| +{name} +\|.*other programs", done.stdout, re.M)
         assert (f"\n{name}: no estimate" if is_disturbed else f"\n{name}, 1 loop: 1,048,576") in done.stdout
     assert "Limit: " in done.stdout
     assert "The estimates assume an empty store" in done.stdout
