@@ -1,4 +1,4 @@
-// Compiles the stage of docs/ARCHITECTURE.md. The core is imported as a feature sees it, without its internals.
+// Compiles the stage of docs/ARCHITECTURE.md. It imports the core as a feature does, without its internals.
 import Foundation
 import MocraCore
 import MocraFastPath

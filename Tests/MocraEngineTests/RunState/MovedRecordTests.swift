@@ -37,6 +37,7 @@ import Testing
         request.priority = number(200) - 100
         request.dontFilter = number(2) == 0
         request.meta = ["page": "\(number(50))", "label": "x\(number(50))"]
+        request.notes[RequestNote<Int>(.sitemapLevel)] = number(5)
         let traits: [RequestWork.Traits] = [.urgent, .unfetched, .fallback, .bareDomain]
         request.work = RequestWork(salt: UInt64(number(1 << 40)), traits[number(traits.count)])
         request.work?.listSalt = UInt64(number(1 << 40))
