@@ -82,7 +82,8 @@ def test_a_replaced_pattern_file_is_removed_unless_the_engine_began_with_it(lab)
         return {"version": 1, "exclude_from": ["upload:" + fleet.post(path, {"data": data}).body["upload"]]}
 
     run = fleet.post("/jobs", patterns("/jobs/uploads", 0) | {"urls": [web.url()]}).body["run_id"]
-    wait_until("the start", lambda: fleet.nodes[0].get(f"/runs/{run}")["state"] == "running")
+    # A run is "running" before its engine exists, and a change then starts it again.
+    wait_until("the first page", lambda: fleet.nodes[0].get(f"/runs/{run}")["figures"]["pages"] > 0)
     for number in range(1, 6):
         change = {"job": patterns(f"/jobs/{run}/uploads", number)}
         assert fleet.post(f"/jobs/{run}/change", change).status == 200
