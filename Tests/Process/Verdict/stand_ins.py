@@ -205,5 +205,6 @@ def test_a_sites_own_refusal_behind_a_proxy_is_no_bot_check(lab):
         "/blocked": Reply("<h1>Request unsuccessful</h1>", status=403, headers=proxy),
     }
     items, _ = crawl(lab, Site(lab, pages))
-    assert items["/members"]["error"] == "http_4xx"
+    assert items["/members"]["status"] == 403
+    assert "error" not in items["/members"]
     assert items["/blocked"]["error"] == "stand_in"
