@@ -65,9 +65,27 @@ var lifecycle: Target.Dependency { .product(name: "ServiceLifecycle", package: "
 var argumentParser: Target.Dependency { .product(name: "ArgumentParser", package: "swift-argument-parser") }
 func nio(_ name: String) -> Target.Dependency { .product(name: name, package: "swift-nio") }
 
+/// The fast path, for the targets that also build without it.
+var native: Target.Dependency {
+    .target(name: "MocraFastPath", condition: .when(platforms: [.linux], traits: ["Client", "Full"]))
+}
+
+func portable(_ name: String, of package: String? = nil) -> Target.Dependency {
+    guard let package else { return .target(name: name, condition: .when(traits: ["Portable"])) }
+    return .product(name: name, package: package, condition: .when(traits: ["Portable"]))
+}
+
+// Only Linux has the native transport. Elsewhere the trait Client stands for Portable, so that one
+// manifest of a service builds on both.
+#if os(Linux)
+let (isLinux, defaultTrait) = (true, "Full")
+#else
+let (isLinux, defaultTrait) = (false, "Client")
+#endif
+
 let package = Package(
     name: "mocra",
-    // For MocraMessaging alone, which is untested there. Everything else needs Linux.
+    // For messaging and the client, which are untested there. Everything else needs Linux.
     platforms: [.macOS(.v26)],
     products: [
         .library(name: "MocraMessaging", targets: ["MocraMessaging"]),
@@ -88,7 +106,9 @@ let package = Package(
     ],
     traits: [
         .trait(
-            name: "Client", description: "MocraFastPath and MocraClient, without adapters."),
+            name: "Client", description: "MocraFastPath and MocraClient, without adapters.",
+            enabledTraits: isLinux ? [] : ["Portable"]),
+        .trait(name: "Portable", description: "MocraClient on AsyncHTTPClient, without system libraries."),
         .trait(name: "Lifecycle", description: "MocraClientLifecycle.", enabledTraits: ["Client"]),
         .trait(name: "NIO", description: "MocraClientNIO.", enabledTraits: ["Client"]),
         .trait(name: "Observability", description: "MocraFastPathObservability.", enabledTraits: ["Client"]),
@@ -96,7 +116,7 @@ let package = Package(
         // order, and so compile every module again whenever it plans a build.
         .trait(name: "Full", description: "Every product.", enabledTraits: ["Client"]),
         .trait(name: "Macros", description: "The @MessagePack macro, which needs swift-syntax."),
-        .default(enabledTraits: ["Full"]),
+        .default(enabledTraits: [defaultTrait]),
     ],
     // These bounds are the client's. The node needs the later versions that Hummingbird requires.
     dependencies: [
@@ -108,8 +128,12 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-log", from: "1.7.0"),
         .package(url: "https://github.com/apple/swift-metrics", from: "2.7.0"),
         .package(url: "https://github.com/apple/swift-nio", from: "2.81.0"),
+        .package(url: "https://github.com/apple/swift-nio-extras", from: "1.26.0"),
+        .package(url: "https://github.com/apple/swift-nio-http2", from: "1.36.0"),
+        .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.30.0"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
         .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
+        .package(url: "https://github.com/swift-server/async-http-client", from: "1.37.0"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.7.0"),
         .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
         .package(url: "https://github.com/swiftlang/swift-syntax", "602.0.0"..<"604.0.0"),
@@ -163,23 +187,37 @@ let package = Package(
 
         // MARK: MocraFastPath
 
-        // What a service embeds: fetch client, URLs and envelopes. It re-exports MocraMessaging.
+        // The event loops, the fetcher and envelopes. It re-exports MocraMessaging and MocraHTTP.
         .target(
             name: "MocraFastPath",
             dependencies: [
                 "MocraMessaging", "CMocraIO", "CXXHash", "CPSL", "CZlib", "CZstd", "CDeflate", "COpenSSL",
-                "MocraJSON", httpTypes,
+                "MocraJSON", "MocraHTTP", httpTypes,
             ],
             swiftSettings: swiftSettings),
 
         // MARK: Client
 
+        // URLs, character encodings, and the values of a fetch. It needs no system library.
+        .target(
+            name: "MocraHTTP", dependencies: ["MocraMessaging", httpTypes], swiftSettings: swiftSettings,
+            linkerSettings: [.linkedLibrary("iconv", .when(platforms: [.macOS]))]),
+        // The public suffix list, for builds without libpsl.
+        .target(name: "MocraSuffixList", dependencies: ["MocraHTTP"], swiftSettings: swiftSettings),
         // Cookies, redirects, dates and forms, for both the client and the engine, which re-exports it.
-        .target(name: "MocraHTTPRules", dependencies: ["MocraFastPath"], swiftSettings: swiftSettings),
+        .target(
+            name: "MocraHTTPRules", dependencies: ["MocraHTTP", native, portable("MocraSuffixList")],
+            swiftSettings: swiftSettings),
         // The HTTP client for services, and its adapters, each of which links one more library.
         .target(
             name: "MocraClient",
-            dependencies: ["MocraFastPath", "MocraHTTPRules", httpTypes],
+            dependencies: [
+                "MocraHTTP", "MocraHTTPRules", native, httpTypes,
+                portable("AsyncHTTPClient", of: "async-http-client"), portable("NIOCore", of: "swift-nio"),
+                portable("NIOPosix", of: "swift-nio"), portable("NIOHTTP1", of: "swift-nio"),
+                portable("NIOHTTP2", of: "swift-nio-http2"), portable("NIOSSL", of: "swift-nio-ssl"),
+                portable("NIOHTTPCompression", of: "swift-nio-extras"),
+            ],
             swiftSettings: swiftSettings),
         .target(name: "MocraClientFoundation", dependencies: ["MocraClient"], swiftSettings: swiftSettings),
         .target(
@@ -194,15 +232,14 @@ let package = Package(
         .target(
             name: "MocraFastPathObservability",
             dependencies: [
-                "MocraFastPath", "MocraClient", logging,
+                native, "MocraClient", logging,
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
             ],
             swiftSettings: swiftSettings),
         // What the tests of a service put in the place of a fetcher.
         .target(
-            name: "MocraFastPathTesting", dependencies: ["MocraFastPath", "MocraClient"],
-            swiftSettings: swiftSettings),
+            name: "MocraFastPathTesting", dependencies: ["MocraClient"], swiftSettings: swiftSettings),
 
         // MARK: Parsing
 
@@ -533,7 +570,7 @@ let folders = [
     "Sources/Messaging": ["MocraMessaging", "MocraMessagingFoundation", "MocraMacros"],
     "Sources/Client": [
         "MocraClient", "MocraClientFoundation", "MocraClientLifecycle", "MocraClientNIO", "MocraHTTPRules",
-        "MocraFastPathObservability", "MocraFastPathTesting",
+        "MocraFastPathObservability", "MocraFastPathTesting", "MocraHTTP", "MocraSuffixList",
     ],
     "Sources/Parsing": [
         "CMocraHTML", "CMocraJSON", "MocraJSON", "MocraXPath", "CMocraContent", "MocraContent",
@@ -567,17 +604,17 @@ for (folder, names) in folders {
 // Every other package and system library is behind a trait, so that SwiftPM neither fetches nor looks for
 // those that a consumer does not use.
 let systemLibraries = Set(package.targets.filter { $0.type == .system }.map(\.name))
-let targetTraits = [
-    "MocraMacros": "Macros", "CMocraIO": "Client", "MocraFastPath": "Client", "MocraClient": "Client",
-    "MocraClientLifecycle": "Lifecycle", "MocraClientNIO": "NIO",
-    "MocraFastPathObservability": "Observability",
+let targetTraits: [String: Set<String>] = [
+    "MocraMacros": ["Macros"], "CMocraIO": ["Client", "Full"], "MocraFastPath": ["Client", "Full"],
+    "MocraHTTP": ["Client", "Portable", "Full"], "MocraClient": ["Client", "Portable", "Full"],
+    "MocraClientLifecycle": ["Lifecycle", "Full"], "MocraClientNIO": ["NIO", "Full"],
+    "MocraFastPathObservability": ["Observability", "Full"],
 ]
 for target in package.targets {
-    let trait = targetTraits[target.name] ?? "Full"
-    let traits: Set<String> = trait == "Macros" ? [trait] : [trait, "Full"]
+    let traits = targetTraits[target.name] ?? ["Full"]
     target.dependencies = target.dependencies.map { dependency in
         switch dependency {
-        case .productItem(let name, let package?, _, _):
+        case .productItem(let name, let package?, _, nil):
             .product(name: name, package: package, condition: .when(traits: traits))
         case .byNameItem(let name, _) where systemLibraries.contains(name):
             .target(name: name, condition: .when(traits: traits))

@@ -22,7 +22,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - name: Check that the tag names this version
-        run: grep -F "version: String = \"${GITHUB_REF_NAME#v}\"" Sources/MocraFastPath/Release.swift
+        run: grep -F "version: String = \"${GITHUB_REF_NAME#v}\"" Sources/Client/MocraHTTP/Release.swift
       - name: Prepare the container
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"

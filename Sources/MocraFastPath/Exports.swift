@@ -1,1 +1,2 @@
+@_exported public import MocraHTTP
 @_exported public import MocraMessaging

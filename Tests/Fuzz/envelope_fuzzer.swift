@@ -1,6 +1,6 @@
 // sources: Messaging/MocraMessaging/MessagePack MocraFastPath/Envelope
 // sources: Messaging/MocraMessaging/Queue/Guarded.swift Messaging/MocraMessaging/Backpressure/Blame.swift
-// sources: MocraFastPath/URL/Hexadecimal.swift Parsing/MocraJSON
+// sources: Client/MocraHTTP/URL/Hexadecimal.swift Parsing/MocraJSON
 // name: MocraJSON
 // folder: Parsing/CMocraJSON
 // modules: CDeflate COpenSSL CZlib CZstd
@@ -8,7 +8,7 @@
 // libFuzzer entry for envelopes and messages. Every decoded value survives a round trip in both codecs, and
 // `EnvelopeRoute` agrees with the fully decoded envelope.
 
-/// A stand-in for the declaration in MocraFastPath/IO, which would pull in all of CMocraIO.
+/// A stand-in for the declaration in MocraHTTP/Fetch, which would pull in the URL parser.
 public struct HeaderField: Sendable, Hashable {
     public var name: String
     public var value: String

@@ -1,5 +1,5 @@
-// sources: MocraFastPath/URL
-// sources: MocraFastPath/Text/EncodingIndex.swift MocraFastPath/Text/EncodingIndex+Corrections.swift
+// sources: Client/MocraHTTP/URL MocraFastPath/URL
+// sources: Client/MocraHTTP/Text/EncodingIndex.swift Client/MocraHTTP/Text/EncodingIndex+Corrections.swift
 // modules: CXXHash CPSL
 // libraries: xxhash psl
 // libFuzzer entry for the URL parsers. WebURL and URLRecord agree on http and https URLs, with or without a

@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import MocraFastPath
+@testable import MocraHTTP
 
 @Suite("URL canonicalisation by optional rules")
 struct URLCanonicalizationTests {

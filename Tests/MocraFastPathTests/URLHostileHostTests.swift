@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import MocraFastPath
+@testable import MocraHTTP
 
 @Suite("Hostile hosts", .timeLimit(.minutes(2)))
 struct URLHostileHostTests {

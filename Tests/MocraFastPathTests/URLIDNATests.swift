@@ -6,6 +6,7 @@ import TestSupport
 import Testing
 
 @testable import MocraFastPath
+@testable import MocraHTTP
 
 @Suite("Hosts outside ASCII")
 struct URLIDNATests {

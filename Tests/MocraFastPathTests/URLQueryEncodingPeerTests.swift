@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import MocraFastPath
+@testable import MocraHTTP
 
 @Suite("Query encodings beside Python's codecs")
 struct URLQueryEncodingPeerTests {

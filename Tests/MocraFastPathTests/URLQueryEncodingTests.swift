@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import MocraFastPath
+@testable import MocraHTTP
 
 private func encoded(_ text: String, _ label: String) throws -> String {
     let encoding = try #require(URLQueryEncoding(label: label))

@@ -3,6 +3,7 @@
 import Testing
 
 @testable import MocraFastPath
+@testable import MocraHTTP
 
 @Suite("Registrable domain")
 struct URLRegistrableDomainTests {

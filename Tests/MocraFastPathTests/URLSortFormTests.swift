@@ -3,6 +3,7 @@
 import Testing
 
 @testable import MocraFastPath
+@testable import MocraHTTP
 
 @Suite("URL sort form")
 struct URLSortFormTests {

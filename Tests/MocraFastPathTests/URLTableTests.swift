@@ -3,6 +3,7 @@
 import Testing
 
 @testable import MocraFastPath
+@testable import MocraHTTP
 
 @Suite("WebURL")
 struct URLTableTests {

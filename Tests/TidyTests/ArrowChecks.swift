@@ -164,6 +164,9 @@ enum ArrowChecks {
                 + layers.map { "Sources/" + $0 }
                 + aboveEngine + client + ["Sources/Client/MocraHTTPRules"]),
         ImportRule(
+            module: "MocraHTTP", within: ["Sources"], only: ["Sources/MocraFastPath", "Sources/Client"]),
+        ImportRule(module: "MocraSuffixList", within: ["Sources"], only: ["Sources/Client/MocraHTTPRules"]),
+        ImportRule(
             module: "MocraHTTPRules", within: ["Sources"],
             only: ["Sources/Client/MocraClient", "Sources/Model/MocraSupport"]),
         ImportRule(
@@ -175,7 +178,10 @@ enum ArrowChecks {
         // Libraries that an embedding service may also use. The fast path imports only HTTPTypes.
         ImportRule(
             module: "HTTPTypes", within: ["Sources"],
-            only: ["Sources/MocraFastPath/IO", "Sources/Client/MocraClient", "Sources/Cluster/MocraNode"]),
+            only: [
+                "Sources/MocraFastPath/IO", "Sources/Client/MocraHTTP/Fetch", "Sources/Client/MocraClient",
+                "Sources/Cluster/MocraNode",
+            ]),
         ImportRule(module: "Logging", within: ["Sources"], only: observing + aboveEngine),
         ImportRule(module: "CoreMetrics", within: ["Sources"], only: observing),
         ImportRule(
@@ -185,7 +191,10 @@ enum ArrowChecks {
         // Higher layers get MocraMessaging through the fast path.
         ImportRule(
             module: "MocraMessaging", within: ["Sources"],
-            only: ["Sources/MocraFastPath", "Sources/Messaging/MocraMessagingFoundation"]),
+            only: [
+                "Sources/MocraFastPath", "Sources/Client/MocraHTTP",
+                "Sources/Messaging/MocraMessagingFoundation",
+            ]),
         ImportRule(module: "MocraMessagingFoundation", within: ["Sources"], only: []),
         ImportRule(module: "Foundation*", within: ["Sources/Messaging/MocraMessaging"], only: []),
         ImportRule(module: "C*", within: ["Sources/Messaging/MocraMessaging"], only: []),

@@ -12,7 +12,7 @@ enum DocumentationChecks {
 
     static func check(_ source: SourceText) -> [Violation] {
         let folders =
-            ["Sources/MocraFastPath"]
+            ["Sources/MocraFastPath", "Sources/Client/MocraHTTP"]
             + ["Testing", "Observability"].map { "Sources/Client/MocraFastPath" + $0 }
             + ["", "Foundation", "Lifecycle", "NIO"].map { "Sources/Client/MocraClient" + $0 }
             + ["Sources/Messaging/MocraMessaging", "Sources/Messaging/MocraMessagingFoundation"]

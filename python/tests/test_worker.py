@@ -298,4 +298,4 @@ def test_the_digest_covers_the_spider_s_own_modules(project):
 def test_the_version_is_mocra_s():
     root = Path(__file__).resolve().parents[2]
     version = tomllib.loads((root / "python/pyproject.toml").read_text())["project"]["version"]
-    assert f'"{version}"' in (root / "Sources/MocraFastPath/Release.swift").read_text()
+    assert f'"{version}"' in (root / "Sources/Client/MocraHTTP/Release.swift").read_text()

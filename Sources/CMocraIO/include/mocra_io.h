@@ -327,9 +327,6 @@ const char *mocra_http2_library_version(void);
 // The path of the distribution's bundle of certificate authorities, or NULL if none is readable.
 const char *mocra_tls_system_bundle(void);
 
-// Milliseconds since 1970 on the wall clock.
-int64_t mocra_wall_clock_ms(void);
-
 // A thread-local pointer, initially NULL, by which code detects that it runs on a loop's thread.
 void mocra_thread_set_current(const void *current);
 const void *mocra_thread_current(void);

@@ -20,12 +20,6 @@
 
 static _Thread_local const void *thread_current;
 
-int64_t mocra_wall_clock_ms(void) {
-    struct timespec time;
-    clock_gettime(CLOCK_REALTIME, &time);
-    return (int64_t)time.tv_sec * 1000 + time.tv_nsec / 1000000;
-}
-
 void mocra_thread_set_current(const void *current) {
     thread_current = current;
 }

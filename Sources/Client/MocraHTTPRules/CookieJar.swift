@@ -1,4 +1,11 @@
-public import MocraFastPath
+public import MocraHTTP
+
+// Each of these gives a URL its `registrableDomain`.
+#if Client && os(Linux)
+internal import MocraFastPath
+#else
+internal import MocraSuffixList
+#endif
 
 /// One session's cookies, stored and sent by a browser's rules. The caller supplies the time.
 ///

@@ -1,4 +1,4 @@
-package import MocraFastPath
+package import MocraHTTP
 
 /// Encodes form data.
 package enum FormEncoding {

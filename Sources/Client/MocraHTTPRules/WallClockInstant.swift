@@ -1,6 +1,12 @@
 // Wall-clock time, for timestamps. Use `LoopInstant` to measure durations.
 
-import MocraFastPath
+#if canImport(Glibc)
+internal import Glibc
+#elseif canImport(Musl)
+internal import Musl
+#else
+internal import Darwin
+#endif
 
 /// A moment in milliseconds since 1970-01-01T00:00:00Z.
 public struct WallClockInstant: Sendable, Hashable, Comparable {
@@ -12,7 +18,9 @@ public struct WallClockInstant: Sendable, Hashable, Comparable {
 
     /// The current time. State machines must take it as an argument instead.
     public static func now() -> WallClockInstant {
-        WallClockInstant(milliseconds: wallClockMs())
+        var time = timespec()
+        unsafe clock_gettime(CLOCK_REALTIME, &time)
+        return WallClockInstant(milliseconds: Int64(time.tv_sec) * 1_000 + Int64(time.tv_nsec) / 1_000_000)
     }
 
     public static func < (left: WallClockInstant, right: WallClockInstant) -> Bool {

@@ -43,11 +43,6 @@ private final class ConnectionOutcome: Sendable {
     let isConnected: Atomic<Bool> = Atomic(false)
 }
 
-/// What a network check tests: DNS for a sibling of the host, DNS for its top-level domain, or a connection.
-enum FetchCheck: Sendable {
-    case sibling, topLevel, connection
-}
-
 extension mocra_check {
     init(_ check: FetchCheck?) {
         self =

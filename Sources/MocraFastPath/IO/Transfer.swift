@@ -1,29 +1,7 @@
 // The internal fetcher operations that `FetchClient` uses.
 internal import CMocraIO
 
-/// Replaces a crawler's limits with a service's for one request. The request's `timeoutMs` is then its only
-/// timeout after connecting, unless `firstByteMs` or `idleMs` is set.
-package struct TransferOptions: Sendable {
-    /// Whether to decode the body. A range response, or one with an unknown coding, is never decoded.
-    package var decodes = true
-    /// The longest wait for the response to begin.
-    package var firstByteMs: Int?
-    /// Whether to open a connection although the pool may have one.
-    package var wantsFreshConnection = false
-    /// The request target to send instead of the URL's. The caller has checked its bytes.
-    package var rawTarget: String?
-    /// The longest pause within the response.
-    package var idleMs: Int?
-    /// Whether `timeoutMs` applies only until the response's head arrives.
-    package var timesOnlyHead = false
-    /// The path of the socket to connect to. The request's `proxy` must be `.direct`.
-    package var unixSocket: String?
-
-    package init() {}
-
-    /// The longest path of a Unix socket.
-    package static var unixSocketBytesMax: Int { Int(MOCRA_UNIX_PATH_BYTES_MAX) }
-
+extension TransferOptions {
     func apply(to options: inout mocra_fetch_options, timeoutMs: Int) {
         let never = UInt64(MOCRA_TIMEOUT_NS_MAX)
         func nanoseconds(_ ms: Int) -> UInt64 { min(UInt64(max(ms, 0)), never / 1_000_000) * 1_000_000 }
@@ -40,20 +18,9 @@ package struct TransferOptions: Sendable {
     }
 }
 
-/// What is known once a response has ended.
-package struct TransferEnding: Sendable {
-    package var trailers: [HeaderField] = []
-    /// The body was cut at its limit, or TLS or its content coding did not confirm its end.
-    package var isTruncated = false
-    /// The response was complete before the whole request was sent.
-    package var isEarly = false
-    /// The loop removed a content coding, or the chunked transfer coding.
-    package var isDecoded = false
-    package var isChunked = false
-
-    package init() {}
-
+extension TransferEnding {
     init(_ response: UnsafePointer<mocra_response>) {
+        self.init()
         let flags = unsafe response.pointee.flags
         isTruncated = flags & UInt32(MOCRA_RESPONSE_TRUNCATED) != 0
         isEarly = flags & UInt32(MOCRA_RESPONSE_EARLY) != 0
@@ -80,16 +47,5 @@ extension Fetcher {
     /// Like `shutdown()`, without waiting.
     package func requestStop() {
         for loop in loops { loop.requestStop() }
-    }
-}
-
-/// Milliseconds since 1970.
-package func wallClockMs() -> Int64 { mocra_wall_clock_ms() }
-
-extension WebURL {
-    /// `user:password` without percent-encoding, as Basic authentication sends it.
-    package var decodedCredentials: [UInt8] {
-        let text = Array("\(username):\(password)".utf8)
-        return percentDecoded(text.span, text.indices)
     }
 }

@@ -45,3 +45,8 @@ extension URLFingerprint: CustomStringConvertible {
     /// 32 hexadecimal digits, the high word first.
     public var description: String { high.hexadecimal + low.hexadecimal }
 }
+
+extension WebURL {
+    /// The fingerprint of `href`. Complexity: O(n), no allocation.
+    public var fingerprint: URLFingerprint { URLFingerprint(href.utf8.span) }
+}

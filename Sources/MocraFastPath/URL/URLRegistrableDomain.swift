@@ -11,25 +11,8 @@ extension WebURL {
     /// Source: the Public Suffix List compiled into the installed libpsl (Debian: libpsl5), or in the `mocra`
     /// command a newer one. The list's private section also applies, so sites under `github.io` are distinct.
     public var registrableDomain: Substring? {
-        guard !hostIsAddress else { return nil }
-        var host = host
-        if host.utf8.last == UInt8(ascii: ".") { host = host.dropLast() }
         // libpsl counts the labels anew at each label, so the time grows with the square of the length.
-        guard host.utf8.count <= Self.nameBytesMax, !Self.hasEmptyLabel(host) else { return nil }
-        guard let length = PublicSuffixes.registrableLength(host) else { return nil }
+        guard let host = domainName, let length = PublicSuffixes.registrableLength(host) else { return nil }
         return host.suffix(length)
-    }
-
-    /// The maximum length of a DNS name as text, without a trailing dot (RFC 1035 §2.3.4).
-    private static let nameBytesMax = 253
-
-    private static func hasEmptyLabel(_ host: Substring) -> Bool {
-        var isAtLabelStart = true
-        for byte in host.utf8 {
-            let isDot = byte == UInt8(ascii: ".")
-            if isDot, isAtLabelStart { return true }
-            isAtLabelStart = isDot
-        }
-        return isAtLabelStart
     }
 }

@@ -172,7 +172,7 @@ extension HeaderField {
     }
 
     fileprivate static func basic(_ credentials: [UInt8]) -> HeaderField {
-        HeaderField("Authorization", "Basic " + Base64.encode(credentials))
+        HeaderField("Authorization", BasicCredentials.field(credentials))
     }
 }
 

@@ -21,6 +21,7 @@ public struct FetchedResponse: Sendable, Equatable {
     public var tls: FetchTLS?
 
     /// Creates a response, for example in a test. `wireBytes` is set to the body's size.
+    @inlinable
     public init(
         url: WebURL, status: Int = 200, headers: [HeaderField] = [], body: [UInt8] = [],
         timing: FetchTiming = FetchTiming(), isTruncated: Bool = false, isHTTP2: Bool = false
@@ -34,21 +35,6 @@ public struct FetchedResponse: Sendable, Equatable {
         self.isHTTP2 = isHTTP2
         wireBytes = body.count
         tls = nil
-    }
-
-    /// Copies a leased response without releasing it.
-    public init(copying response: borrowing FetchResponse, from url: WebURL) {
-        self.url = url
-        status = response.status
-        var headers: [HeaderField] = []
-        response.forEachHeader { headers.append(HeaderField($0, $1)) }
-        self.headers = headers
-        body = response.bodyCopy()
-        timing = response.timing
-        isTruncated = response.isTruncated
-        isHTTP2 = response.isHTTP2
-        wireBytes = response.wireBytes
-        tls = response.tls
     }
 
     /// Returns the value of the first header with this name, ignoring case.
@@ -67,10 +53,8 @@ extension HeaderField {
         guard name.utf8.count == other.utf8.count else { return false }
         var (mine, theirs) = (name.utf8.makeIterator(), other.utf8.makeIterator())
         while let byte = mine.next(), let wanted = theirs.next() {
-            if Self.lower(byte) != Self.lower(wanted) { return false }
+            if byte.lowercasedASCII != wanted.lowercasedASCII { return false }
         }
         return true
     }
-
-    private static func lower(_ byte: UInt8) -> UInt8 { byte &- 65 < 26 ? byte | 32 : byte }
 }

@@ -11,8 +11,8 @@ extension UInt8 {
     }
 
     /// The digit for a value below 16, in upper case as the URL Standard writes it.
-    @inline(__always)
-    static func upperHexDigit(_ value: UInt8) -> UInt8 {
+    @inlinable @inline(__always)
+    package static func upperHexDigit(_ value: UInt8) -> UInt8 {
         value < 10 ? UInt8(ascii: "0") + value : UInt8(ascii: "A") + value - 10
     }
 }

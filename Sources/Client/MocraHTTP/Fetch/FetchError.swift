@@ -1,6 +1,3 @@
-// Fetch errors. Their codes and messages come from the table in mocra_error.h.
-internal import CMocraIO
-
 /// The error kinds that a fetch can end with; the same names appear in metrics, policy, dead letters and
 /// logs.
 public enum FetchErrorKind: String, Sendable, CaseIterable {
@@ -62,7 +59,7 @@ public struct FetchError: Error, Sendable, Equatable, CustomStringConvertible {
     public var isRetryable: Bool
     /// What the fetch core knows of a timeout beyond its code.
     package var isOverloaded: Bool = false
-    var isProxyUnreachable: Bool = false
+    package var isProxyUnreachable: Bool = false
     private var wrapped: Wrapped = Wrapped()
 
     /// The error of a middleware or a transport that this one reports. `==` ignores it.
@@ -81,28 +78,7 @@ public struct FetchError: Error, Sendable, Equatable, CustomStringConvertible {
 
     public var description: String { message }
 
-    /// Creates an error from a negative code of mocra_error.h, appending `detail` to its message.
-    init(code: Int32, detail: String = "") {
-        let text = unsafe String(cString: mocra_error_text(code))
-        self.init(
-            kind: FetchErrorKind(rawValue: unsafe String(cString: mocra_error_kind(code))) ?? .internal,
-            code: unsafe String(cString: mocra_error_name(code)),
-            message: detail.isEmpty ? text : "\(text): \(detail)",
-            isRetryable: mocra_error_retryable(code))
-    }
-
-    /// The error with which a fetch has ended.
-    init(code: Int32, of response: UnsafePointer<mocra_response>?) {
-        let ended = unsafe response?.pointee ?? mocra_response()
-        let detail = unsafe withUnsafePointer(to: ended.reason) { reason in
-            unsafe String(cString: UnsafeRawPointer(reason).assumingMemoryBound(to: CChar.self))
-        }
-        self.init(code: code, detail: detail)
-        isOverloaded = unsafe ended.is_overloaded
-        isProxyUnreachable = unsafe ended.is_proxy_unreachable
-    }
-
-    static func configuration(_ message: String) -> FetchError {
+    package static func configuration(_ message: String) -> FetchError {
         FetchError(kind: .config, code: "ARGUMENT", message: message, isRetryable: false)
     }
 }

@@ -1,7 +1,7 @@
 /// A client certificate and its private key, in memory. Printing it shows neither.
 public struct TLSIdentity: Sendable, Equatable, CustomStringConvertible, CustomReflectable {
-    let certificatePEM: String
-    let keyPEM: String
+    package let certificatePEM: String
+    package let keyPEM: String
 
     /// Takes the certificate followed by its chain, and the unencrypted key. Creating a fetcher checks them.
     public init(certificatePEM: String, keyPEM: String) {

@@ -72,8 +72,8 @@ extension UInt8 {
     @inline(__always)
     var isASCIIDigit: Bool { self &- UInt8(ascii: "0") < 10 }
 
-    @inline(__always)
-    var lowercasedASCII: UInt8 { self &- UInt8(ascii: "A") < 26 ? self | 0x20 : self }
+    @inlinable @inline(__always)
+    package var lowercasedASCII: UInt8 { self &- UInt8(ascii: "A") < 26 ? self | 0x20 : self }
 
     /// Whether this is `/` or `\`, which special schemes treat alike.
     @inline(__always)

@@ -204,9 +204,6 @@ extension WebURL {
     /// `path` or `path?query`: the request target in origin form (RFC 9112 §3.2.1).
     public var requestTarget: Substring { part(Int(layout.pathStart), Int(layout.queryEnd)) }
 
-    /// The fingerprint of `href`. Complexity: O(n), no allocation.
-    public var fingerprint: URLFingerprint { URLFingerprint(href.utf8.span) }
-
     /// Complexity: O(1), since `href` is native UTF-8.
     private func part(_ start: Int, _ end: Int) -> Substring {
         let utf8 = href.utf8

@@ -34,3 +34,11 @@ package enum PercentEncoding {
         return decoded.count == text.count - 2 * escapes ? String(validating: decoded, as: UTF8.self) : nil
     }
 }
+
+extension WebURL {
+    /// `user:password` without percent-encoding, as Basic authentication sends it.
+    package var decodedCredentials: [UInt8] {
+        let text = Array("\(username):\(password)".utf8)
+        return percentDecoded(text.span, text.indices)
+    }
+}

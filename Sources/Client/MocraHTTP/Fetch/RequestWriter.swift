@@ -1,5 +1,5 @@
-/// Serializes requests as HTTP/1.1 (RFC 9112 §3) into the loop's memory, adding the default headers.
-struct RequestWriter: Sendable {
+/// Serializes requests as HTTP/1.1 (RFC 9112 §3) into the caller's memory, adding the default headers.
+package struct RequestWriter: Sendable {
     /// `User-Agent`, `Accept` and `Accept-Encoding`, ready to copy.
     private let usual: [UInt8]
     private let userAgent: String
@@ -7,7 +7,7 @@ struct RequestWriter: Sendable {
     private let acceptEncoding: String
 
     /// An empty `acceptEncoding` is not sent.
-    init(userAgent: String, acceptEncoding: String) throws(FetchError) {
+    package init(userAgent: String, acceptEncoding: String) throws(FetchError) {
         guard Self.isValue(userAgent) else {
             throw .configuration("the user agent contains control characters: \(userAgent.debugDescription)")
         }
@@ -21,7 +21,7 @@ struct RequestWriter: Sendable {
     }
 
     /// An upper bound on the bytes that `write` needs for `request`.
-    func capacity(for request: FetchRequest, through route: FetchRoute? = nil) -> Int {
+    package func capacity(for request: FetchRequest, through route: FetchRoute? = nil) -> Int {
         var size = request.method.utf8.count + request.url.targetRange.count + usual.count + 64
         size += request.url.hostRange.count + 16
         size += request.transfer?.rawTarget?.utf8.count ?? 0
@@ -37,7 +37,7 @@ struct RequestWriter: Sendable {
 
     /// Writes `request` and returns how many bytes it took, and how many of them are its head.
     /// - Errors: `.config` when a field or the method could smuggle a second request.
-    func write(
+    package func write(
         _ request: FetchRequest, through route: FetchRoute? = nil,
         into memory: UnsafeMutableBufferPointer<UInt8>
     ) throws(FetchError) -> (count: Int, head: Int) {
@@ -114,8 +114,8 @@ struct RequestWriter: Sendable {
 
     private func writeAuthorization(_ proxy: FetchProxy, into output: inout Output) {
         guard let username = proxy.username else { return }
-        output.append("Proxy-Authorization: Basic ")
-        output.append(Base64.encode(Array("\(username):\(proxy.password)".utf8)))
+        output.append("Proxy-Authorization: ")
+        output.append(BasicCredentials.field(Array("\(username):\(proxy.password)".utf8)))
         output.append("\r\n")
     }
 
@@ -151,7 +151,7 @@ struct RequestWriter: Sendable {
 
 extension FetchRequest {
     /// The length of `body` or `content`, or nil if it is unknown.
-    var contentLength: Int? {
+    package var contentLength: Int? {
         content.map(\.length) ?? body.count
     }
 }

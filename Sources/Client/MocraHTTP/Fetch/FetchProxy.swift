@@ -1,5 +1,4 @@
-// Proxy URLs and routes. FetchProxyRules.swift selects the proxy, and CMocraIO implements the protocols.
-internal import CMocraIO
+// Proxy URLs and routes. FetchProxyRules.swift selects the proxy.
 
 /// An HTTP or SOCKS5 proxy.
 ///
@@ -35,7 +34,7 @@ public struct FetchProxy: Sendable, Hashable {
     public var isTrusted: Bool
 
     /// The host, user name and password, concatenated for CMocraIO.
-    let text: [UInt8]
+    package let text: [UInt8]
 
     /// The longest user name, password and host, in bytes (RFC 1929).
     private static let fieldBytesMax = 255
@@ -161,39 +160,18 @@ public enum FetchProxyChoice: Sendable, Hashable {
 }
 
 /// How one request goes through a proxy.
-struct FetchRoute: Sendable {
-    let proxy: FetchProxy
+package struct FetchRoute: Sendable {
+    package let proxy: FetchProxy
     /// The request is written in absolute form.
-    let isForward: Bool
-    private let resolves: Bool
+    package let isForward: Bool
+    /// The proxy may resolve the host's name.
+    package let resolves: Bool
 
     /// - Parameter upgrades: Forces a tunnel, because proxies do not forward `Upgrade` (RFC 9110 §7.8).
-    init(_ proxy: FetchProxy, to url: WebURL, _ policy: AddressPolicy, upgrades: Bool = false) {
+    package init(_ proxy: FetchProxy, to url: WebURL, _ policy: AddressPolicy, upgrades: Bool = false) {
         self.proxy = proxy
         resolves = proxy.isTrusted || policy == .any
         isForward =
-            proxy.kind == .http && !url.isSecure && !upgrades && (resolves || Self.isAddress(url.host))
-    }
-
-    private static func isAddress(_ host: Substring) -> Bool {
-        var address = mocra_address()
-        let bytes = Array(host.utf8)
-        return unsafe mocra_address_parse(bytes, bytes.count, &address)
-    }
-
-    /// Calls `body` with CMocraIO's options for this route. The pointer is valid only during the call.
-    func withOptions<R>(_ body: (UnsafePointer<mocra_proxy_options>) -> R) -> R {
-        let type =
-            proxy.kind != .http
-            ? MOCRA_PROXY_SOCKS5 : isForward ? MOCRA_PROXY_FORWARD : MOCRA_PROXY_CONNECT
-        return unsafe proxy.text.withUnsafeBufferPointer { text in
-            var options = unsafe mocra_proxy_options(
-                type: UInt8(type.rawValue), resolves: resolves && proxy.kind != .socks5,
-                credentials: proxy.username != nil, port: proxy.port, text: text.baseAddress,
-                host_length: UInt32(proxy.host.utf8.count),
-                username_length: UInt32(proxy.username?.utf8.count ?? 0),
-                password_length: UInt32(proxy.password.utf8.count))
-            return unsafe withUnsafePointer(to: &options) { unsafe body($0) }
-        }
+            proxy.kind == .http && !url.isSecure && !upgrades && (resolves || url.hostIsAddress)
     }
 }

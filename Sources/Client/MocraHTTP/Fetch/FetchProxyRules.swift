@@ -1,4 +1,10 @@
+#if canImport(Glibc)
 internal import Glibc
+#elseif canImport(Musl)
+internal import Musl
+#else
+internal import Darwin
+#endif
 
 /// Selects a proxy for each URL.
 public struct FetchProxyRules: Sendable, Hashable {
@@ -123,12 +129,13 @@ public struct FetchProxyExceptions: Sendable, Hashable {
 }
 
 /// A CIDR block.
-struct AddressRange: Sendable, Hashable {
-    private let bytes: [UInt8]
+package struct AddressRange: Sendable, Hashable {
+    /// 4 or 16, in network order.
+    package let bytes: [UInt8]
     private let bits: Int
 
     /// Parses an address with an optional `/bits` suffix. Brackets around IPv6 are optional.
-    init?(_ text: some StringProtocol) {
+    package init?(_ text: some StringProtocol) {
         let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
         var literal = String(parts[0])
         if literal.hasPrefix("["), literal.hasSuffix("]") { literal = String(literal.dropFirst().dropLast()) }
@@ -148,7 +155,7 @@ struct AddressRange: Sendable, Hashable {
         bits = number
     }
 
-    func contains(_ other: AddressRange) -> Bool {
+    package func contains(_ other: AddressRange) -> Bool {
         guard other.bytes.count == bytes.count, other.bits >= bits else { return false }
         let whole = bits / 8
         guard bytes[..<whole] == other.bytes[..<whole] else { return false }

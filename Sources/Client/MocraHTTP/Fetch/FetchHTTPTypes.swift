@@ -60,10 +60,10 @@ extension HTTPFields {
     /// Converts the fields in order, skipping any whose name is not an HTTP token.
     public init(_ fields: some Sequence<HeaderField>) {
         self.init()
-        for field in fields { append(field.name, field.value) }
+        for field in fields { append(name: field.name, value: field.value) }
     }
 
-    fileprivate mutating func append(_ name: String, _ value: String) {
+    package mutating func append(name: String, value: String) {
         guard let name = HTTPField.Name(name) else { return }
         append(HTTPField(name: name, value: value))
     }
@@ -76,21 +76,5 @@ extension FetchedResponse {
     /// Status and fields in swift-http-types' form.
     public var httpResponse: HTTPResponse {
         HTTPResponse(status: HTTPResponse.Status(code: status), headerFields: httpFields)
-    }
-}
-
-extension FetchResponse {
-    /// Status and fields in swift-http-types' form, copied out of the response.
-    public borrowing func httpResponse() -> HTTPResponse {
-        var fields = HTTPFields()
-        forEachHeader { fields.append($0, $1) }
-        return HTTPResponse(status: HTTPResponse.Status(code: status), headerFields: fields)
-    }
-}
-
-extension FetchStream {
-    /// Status and fields in swift-http-types' form.
-    public borrowing func httpResponse() -> HTTPResponse {
-        HTTPResponse(status: HTTPResponse.Status(code: status), headerFields: HTTPFields(headers))
     }
 }

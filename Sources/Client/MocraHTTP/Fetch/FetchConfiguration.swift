@@ -1,5 +1,3 @@
-internal import CMocraIO
-
 /// Which addresses may be connected to.
 public enum AddressPolicy: String, Sendable {
     /// Only globally reachable addresses: no loopback, private, link-local or other special ranges.
@@ -26,9 +24,6 @@ public enum TLSVersion: String, Sendable {
     case v12 = "1.2"
     /// TLS 1.3 (RFC 8446).
     case v13 = "1.3"
-
-    /// The protocol version number on the wire.
-    var number: UInt16 { self == .v12 ? 0x0303 : 0x0304 }
 }
 
 /// A fetcher's settings, fixed when it is created. They correspond to the `download_config` section.
@@ -132,8 +127,9 @@ public struct FetchConfiguration: Sendable, Equatable {
     /// Creates the default configuration.
     public init() {}
 
-    /// A description of the first invalid setting, or nil.
-    var fault: String? {
+    /// A description of the first invalid setting, or nil. The entries of `dnsServers` and `resolve` are left
+    /// to whoever parses them.
+    package var valueFault: String? {
         let ranges: [(String, Int, ClosedRange<Int>)] = [
             ("timeoutMs", timeoutMs, 1...86_400_000),
             ("connectTimeoutMs", connectTimeoutMs, 1...86_400_000),
@@ -173,29 +169,6 @@ public struct FetchConfiguration: Sendable, Equatable {
         if let bindAddress, bindAddress.contains("/") || AddressRange(bindAddress) == nil {
             return "bindAddress is \(bindAddress.debugDescription), which is neither IPv4 nor IPv6"
         }
-        return dnsFault
-    }
-
-    /// A description of an invalid `dnsServers` or `resolve` entry, or nil. The C parsers are run here so
-    /// that the error can name the setting.
-    package var dnsFault: String? {
-        var reason = [CChar](repeating: 0, count: Int(MOCRA_REASON_BYTES))
-        var servers = mocra_dns_servers()
-        if unsafe mocra_dns_servers_parse(dnsServersText, &servers, &reason) != MOCRA_OK {
-            return "dnsServers: \(text(of: reason))"
-        }
-        var given: OpaquePointer?
-        if unsafe mocra_hosts_parse_given(resolveText, &given, &reason) != MOCRA_OK {
-            return "resolve: \(text(of: reason))"
-        }
-        unsafe mocra_hosts_destroy(given)
         return nil
     }
-
-    var dnsServersText: String { dnsServers.joined(separator: "\n") }
-    var resolveText: String { resolve.joined(separator: "\n") }
-}
-
-private func text(of reason: [CChar]) -> String {
-    String(decoding: reason.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
 }

@@ -1,7 +1,13 @@
 // Rules that make equivalent URLs equal, beyond the URL Standard's serialisation. Those that rebuild the URL
 // are in URLCanonicalization+Rewriting.swift.
 
-import Glibc
+#if canImport(Glibc)
+internal import Glibc
+#elseif canImport(Musl)
+internal import Musl
+#else
+internal import Darwin
+#endif
 
 /// Normalisations to apply before URLs are compared. The names match `frontier.canonicalize`.
 ///

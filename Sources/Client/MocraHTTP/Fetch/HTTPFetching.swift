@@ -11,12 +11,3 @@ public protocol HTTPFetching: Sendable {
     /// - Errors: `FetchError`; `.cancelled` if the task is cancelled.
     func response(for request: FetchRequest) async throws(FetchError) -> FetchedResponse
 }
-
-extension Fetcher: HTTPFetching {
-    /// Fetches one response and copies it; its buffers are given back before this returns.
-    /// - Errors: `FetchError`; `.cancelled` when the task was cancelled, at whatever point.
-    public func response(for request: FetchRequest) async throws(FetchError) -> FetchedResponse {
-        let response = try await fetch(request)
-        return FetchedResponse(copying: response, from: request.url)
-    }
-}

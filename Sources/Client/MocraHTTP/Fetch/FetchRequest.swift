@@ -6,6 +6,7 @@ public struct HeaderField: Sendable, Hashable {
     public var value: String
 
     /// Creates a header field.
+    @inlinable
     public init(_ name: String, _ value: String) {
         self.name = name
         self.value = value
@@ -96,11 +97,11 @@ public struct FetchRequest: Sendable {
     package var transfer: TransferOptions?
 
     /// Resolves the host without connecting.
-    var isLookup = false
+    package var isLookup = false
     /// Set if the request only tests this machine's resolver or connectivity, and sends no HTTP request.
-    var check: FetchCheck?
+    package var check: FetchCheck?
     /// Requests a protocol upgrade. After status 101, the request and response bodies carry that protocol.
-    var upgrades = false
+    package var upgrades = false
 
     /// Creates a request. The fetcher adds its default headers to `headers`.
     public init(_ url: WebURL, method: String = "GET", headers: [HeaderField] = [], body: [UInt8] = []) {
@@ -109,6 +110,11 @@ public struct FetchRequest: Sendable {
         self.headers = headers
         self.body = body
     }
+}
+
+/// What a network check tests: DNS for a sibling of the host, DNS for its top-level domain, or a connection.
+package enum FetchCheck: Sendable {
+    case sibling, topLevel, connection
 }
 
 extension FetchRequest {
