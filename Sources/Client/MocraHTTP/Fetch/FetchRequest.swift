@@ -94,7 +94,7 @@ public struct FetchRequest: Sendable {
     package var maySend: (@Sendable () -> Bool)?
 
     /// The timeout and decoding options of a `FetchClient` request; nil for other requests.
-    package var transfer: TransferOptions?
+    public package(set) var transfer: TransferOptions?
 
     /// Resolves the host without connecting.
     package var isLookup = false

@@ -6,23 +6,23 @@ internal import Musl
 internal import Darwin
 #endif
 
-/// Replaces a crawler's limits with a service's for one request. The request's `timeoutMs` is then its only
-/// timeout after connecting, unless `firstByteMs` or `idleMs` is set.
-package struct TransferOptions: Sendable {
+/// What a `FetchClient` asks of its transport for one request. The request's `timeoutMs` is its only timeout
+/// after connecting, unless `firstByteMs` or `idleMs` is set.
+public struct TransferOptions: Sendable {
     /// Whether to decode the body. A range response, or one with an unknown coding, is never decoded.
-    package var decodes = true
+    public package(set) var decodes = true
     /// The longest wait for the response to begin.
-    package var firstByteMs: Int?
+    public package(set) var firstByteMs: Int?
     /// Whether to open a connection although the pool may have one.
-    package var wantsFreshConnection = false
-    /// The request target to send instead of the URL's. The caller has checked its bytes.
-    package var rawTarget: String?
+    public package(set) var wantsFreshConnection = false
+    /// The request target to send instead of the URL's. The client has checked its bytes.
+    public package(set) var rawTarget: String?
     /// The longest pause within the response.
-    package var idleMs: Int?
+    public package(set) var idleMs: Int?
     /// Whether `timeoutMs` applies only until the response's head arrives.
-    package var timesOnlyHead = false
-    /// The path of the socket to connect to. The request's `proxy` must be `.direct`.
-    package var unixSocket: String?
+    public package(set) var timesOnlyHead = false
+    /// The path of the socket to connect to. The request's `proxy` is then `.direct`.
+    public package(set) var unixSocket: String?
 
     package init() {}
 
@@ -31,15 +31,19 @@ package struct TransferOptions: Sendable {
 }
 
 /// What is known once a response has ended.
-package struct TransferEnding: Sendable {
-    package var trailers: [HeaderField] = []
+public struct TransferEnding: Sendable {
+    /// The fields that followed the body.
+    public var trailers: [HeaderField] = []
     /// The body was cut at its limit, or TLS or its content coding did not confirm its end.
-    package var isTruncated = false
+    public var isTruncated = false
     /// The response was complete before the whole request was sent.
-    package var isEarly = false
-    /// The transport removed a content coding, or the chunked transfer coding.
-    package var isDecoded = false
-    package var isChunked = false
+    public var isEarly = false
+    /// The transport removed a content coding.
+    public var isDecoded = false
+    /// The transport removed the chunked transfer coding.
+    public var isChunked = false
 
-    @inlinable package init() {}
+    /// The ending of a complete body that was passed on as it arrived.
+    @inlinable
+    public init() {}
 }
