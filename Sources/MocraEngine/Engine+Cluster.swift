@@ -1,4 +1,13 @@
 extension Engine {
+    /// As `stop`. With a limit of a sharded run, its features act as if this shard had reached it.
+    package func stop(at limit: RunOutcome.Limit?) {
+        let causes: [RunOutcome.Limit: RunCoordinator.StopCause] = [
+            .maxPages: .maxPages, .maxBytes: .maxBytes, .maxTime: .maxTime,
+        ]
+        if let cause = limit.flatMap({ causes[$0] }) { currentRun?.stop(cause) }
+        stop()
+    }
+
     /// Call it after `stop`, to end the fetches in flight. The sinks still get all items.
     package func abortFetches() { currentRun?.abortFetches() }
 

@@ -4,6 +4,7 @@ struct EngineFeatures: FeatureList {
 
     /// Within a phase, the features' stages run in this order. One that is off is nil.
     func open(_ context: FeatureContext, _ options: RunOptions) async throws(EngineError) -> [any Feature] {
+        try await JobHistory.importMoved(context, options)
         let usage = UsageGate(context, options)
         let applications = try Applications(context, options)
         let all: [(any Feature)?] = [
@@ -57,6 +58,7 @@ struct EngineFeatures: FeatureList {
             // It replaces the response with a copy, so it follows those that need the received bytes.
             ExternalSteps(context),
         ]
-        return all.compactMap(\.self)
+        let features: [any Feature] = all.compactMap(\.self)
+        return BlockedItems(features, options).map { features + [$0] } ?? features
     }
 }

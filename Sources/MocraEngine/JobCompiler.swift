@@ -8,6 +8,10 @@ package struct StoredJob: Codable, Sendable, Equatable {
     package var domains: [String]
     /// How often it has got more seeds.
     package var seedRevision: Int?
+    /// Nil for a job that runs once.
+    package var series: JobSeries?
+    /// Set if an earlier pass has taken the rows of `movedCrawl`, so that only its overrides and ranks apply.
+    package var hasImported: Bool?
 
     /// The file with the rows that its run begins with, if any.
     package var movedCrawl: String? {
@@ -23,6 +27,8 @@ package struct StoredJob: Codable, Sendable, Equatable {
 
 /// What a node gives a job, and so all that the job may use.
 package struct JobPlace: Sendable {
+    /// The command version that introduced a job's history, its schedule and changes of its ranks.
+    package static let recrawlVersion: Int = 10
     /// The node's settings for the run, which the job can only tighten.
     package var configuration: EngineConfiguration
     /// The directory of the job's own copies of its lists.

@@ -173,7 +173,12 @@ public final class NodeService: Service {
         backups?.start()
         let uploads = CancelledUploads.start(manager)
         let keeper = configuration.jobs.isEnabled ? JobListKeeper(manager, cluster, gate.runIndex) : nil
-        let keeping = Task<Void, Never> { await keeper?.run() }
+        let keeping = Task<Void, Never> {
+            guard let keeper else { return }
+            async let scheduling: Void = JobSchedules(manager, cluster, gate).run()
+            await keeper.run()
+            await scheduling
+        }
         let reason = await waitForEnd()
         for task in [keeping, opening, uploads] { task.cancel() }
         health.enter(.stopping)
@@ -344,7 +349,8 @@ public final class NodeService: Service {
         }
         // Peers forward requests to this node even if it has no API of its own.
         let lists = JobListKeeper(manager, cluster, gate.runIndex).peerRoute
-        cluster?.peers.serve(routes.local + [lists], cluster?.shards, logger)
+        cluster?.peers.serve(
+            routes.local + [lists, MemberRemoval(node: node).peerRoute], cluster?.shards, logger)
         guard let port = configuration.api.port else { return }
         let server = APIServer(routes.all, keys, meter, configuration.api, audit, logger)
         let api = try await APIListener(server, bind: configuration.api.bind, port: port, certificate, logger)

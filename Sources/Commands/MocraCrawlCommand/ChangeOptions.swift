@@ -116,6 +116,18 @@ extension CrawlPlan {
         return String(decoding: (try? encoder.encode(plan)) ?? Data(), as: UTF8.self)
     }
 
+    /// Refuses to add the columns of changes to a table that a resumed crawl has begun without them.
+    func checkColumns(gainingChangesOver earlier: CrawlPlan) throws {
+        guard changes != nil, earlier.hasHistory != true else { return }
+        let begun = earlier.outputs.map { OutputFiles.resolved($0) ?? $0 }
+        for (path, sink) in try CrawlOutputs(self).outputs
+        where ["csv", "parquet"].contains(sink.format) && begun.contains(OutputFiles.resolved(path) ?? path) {
+            throw ExitError(
+                ExitError.wrongUse,
+                "--changes adds columns that \(Redaction.path(path)) lacks: give another -o")
+        }
+    }
+
     /// Refuses options that do not go with tracking changes.
     func checkChanges() throws {
         guard try tracksChanges() else { return }

@@ -277,6 +277,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained, CustomRefle
             try plan.checkResuming(earlier)
             try plan.checkResumingList(earlier)
             plan = plan.merged(over: earlier)
+            try plan.checkColumns(gainingChangesOver: earlier)
             try spiderOptions.prepareResume(of: &plan, state: path)
             try plan.resumeSpiderFeeds(of: earlier)
             plan.inheritLineOutputs(from: earlier)

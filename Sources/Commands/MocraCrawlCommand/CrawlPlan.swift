@@ -116,6 +116,7 @@ package struct CrawlPlan: Codable, Equatable {
 
     var outputs: [String] { output == nil && checksLinks ? [] : [output ?? "-"] + (moreOutputs ?? []) }
 
+    package var keepsHistory: Bool { hasHistory == true }
     var rotates: Bool { rotate != nil || rotateTime != nil }
 
     /// Changes the local paths of its outputs and of the files that it reads.

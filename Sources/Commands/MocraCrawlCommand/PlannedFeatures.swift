@@ -127,11 +127,13 @@ extension CrawlPlan {
         return names + (changes == nil ? [] : ChangeItem.fieldNames)
     }
 
-    /// Refuses to add `--changes` or `--check-links` on resume, since they would miss the pages crawled so
-    /// far.
+    /// Refuses to add `--revisit` or `--check-links` on resume, since they would miss the pages crawled so
+    /// far. With `--changes`, the next pass finds those.
     func checkResuming(_ earlier: CrawlPlan) throws {
-        if changes != nil, earlier.hasHistory != true {
-            throw ExitError(ExitError.wrongUse, "--changes must see every page: start again with --fresh")
+        if changes?.revisit != nil, earlier.hasHistory != true {
+            throw ExitError(
+                ExitError.wrongUse,
+                "--revisit must see every page: resume with --changes and then make a pass, or use --fresh")
         }
         guard checksLinks, !earlier.checksLinks else { return }
         throw ExitError(ExitError.wrongUse, "--check-links must see every page: start again with --fresh")

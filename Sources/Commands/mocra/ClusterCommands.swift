@@ -205,7 +205,8 @@ struct ClusterCommand: ParsableCommand {
             commandName: "remove",
             abstract: "Remove a member.",
             discussion: """
-                Its unfinished runs restart on other nodes. Its item files and dead letters stay on its disk.
+                A reachable member first hands its cluster shards over. Its unsharded runs restart on other \
+                nodes, and its item files and their dead letters stay on its disk.
 
                 Example: mocra cluster remove node-3
                 """)
@@ -216,7 +217,7 @@ struct ClusterCommand: ParsableCommand {
 
         func run() async throws {
             let segment = member.addingPercentEncoding(withAllowedCharacters: .alphanumerics) ?? member
-            _ = try await node.ask("/cluster/members/\(segment)", method: "DELETE")
+            _ = try await node.ask("/cluster/members/\(segment)", method: "DELETE", isSlow: true)
             Terminal.printError("mocra: removed \(member)")
         }
     }

@@ -275,6 +275,16 @@ struct NodeAnswer {
     /// The strings of an array.
     var texts: [String] { list.compactMap(\.text) }
 
+    /// An object as JSON, with these members replaced or left out.
+    func json(with changes: [String: String?]) -> [UInt8] {
+        var members = value as? [String: Any] ?? [:]
+        for (name, text) in changes { members[name] = text.map { $0 as Any } }
+        // What was decoded from JSON encodes again.
+        let data = try? JSONSerialization.data(
+            withJSONObject: members, options: [.sortedKeys, .withoutEscapingSlashes])
+        return Array(data ?? Data())
+    }
+
     /// Prints a whole response as the node sent it, or a nested value as one line of JSON.
     func printRaw() {
         let part = value.flatMap { try? JSONSerialization.data(withJSONObject: $0, options: .sortedKeys) }

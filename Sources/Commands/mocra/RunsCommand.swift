@@ -15,8 +15,8 @@ struct RunsCommand: AsyncParsableCommand {
     @OptionGroup var node: NodeOptions
     @Argument(
         help: """
-            Run ID. Except with --cancel and --delete, a unique name or start of an ID will do. If omitted, \
-            list runs, newest first.
+            Run ID. Except to cancel or delete, a unique name or start of an ID will do. If omitted, list \
+            runs, newest first.
             """)
     var id: String?
     @Option(help: ArgumentHelp("Filter by state, such as running or failed.", valueName: "state"))
@@ -37,6 +37,8 @@ struct RunsCommand: AsyncParsableCommand {
     var stop: Bool = false
     @Flag(help: "Delete a run that has ended. Its queue and its log go, and its outputs stay.")
     var delete: Bool = false
+    @Flag(help: "Delete the history and the schedule of the run's job. Its runs and outputs stay.")
+    var deleteHistory: Bool = false
     @Flag(help: "Move a job to the cluster's shards. It must have ended on one node, and continues.")
     var move: Bool = false
     @Flag(help: "Print the job's options, without its secrets.")
@@ -45,7 +47,7 @@ struct RunsCommand: AsyncParsableCommand {
     func run() async throws {
         let actions = [
             ("--cancel", cancel), ("--resume", resume), ("--stop", stop), ("--delete", delete),
-            ("--move", move),
+            ("--move", move), ("--delete-history", deleteHistory),
             ("--job", job),
         ].filter(\.1).map(\.0)
         guard actions.count <= 1 else {
@@ -58,7 +60,9 @@ struct RunsCommand: AsyncParsableCommand {
             for run in answer["runs"].list { print(Self.line(run)) }
             return
         }
-        if !cancel, !delete {
+        if stop || resume || move {
+            id = try await node.address.latestRunID(of: id)
+        } else if !cancel, !delete, !deleteHistory {
             id = try await node.address.runID(of: id)
         } else if UUIDv7(id) == nil {
             let whole = try await node.address.runID(of: id)
@@ -84,11 +88,18 @@ struct RunsCommand: AsyncParsableCommand {
             return "deleted"
                 + (kept.isEmpty ? "" : "; its output files stay in \(kept.joined(separator: ", "))")
         }
+        if deleteHistory {
+            _ = try await node.address.ask("/jobs/\(id)/history", method: "DELETE", isSlow: true)
+            return "belongs to a job whose history and schedule are now deleted"
+        }
         if stop {
             _ = try await node.ask("/runs/\(id)/stop", method: "POST")
-            return try await waitForEnd(of: id)
+            // The next pass may have begun before the stop arrived.
+            let state = try await waitForEnd(of: try await node.address.latestRunID(of: id))
+            return state == "stopped"
+                ? state : "is stopped, and had \(state == "limited" ? "reached a limit" : state)"
         }
-        let path = "/\(move ? "jobs" : "runs")/\(id)/resume"
+        let path = move ? "/jobs/\(id)/move" : "/runs/\(id)/resume"
         for warning in try await node.address.ask(path, method: "POST", isSlow: true)["warnings"].texts {
             Terminal.printError("mocra: \(warning)")
         }
@@ -124,6 +135,11 @@ struct RunsCommand: AsyncParsableCommand {
         let ledger = run["figures"]["ledger"]
         let columns = ["discovered", "done", "queued", "leased", "filtered", "dead"]
         print("  URLs     " + columns.map { "\($0) \(ledger[$0].count)" }.joined(separator: ", "))
+        if run["is_scheduled"].count > 0,
+            let time = try await node.ask("/jobs/\(id)/latest")["next_pass_at"].text
+        {
+            print("  next     \(time)")
+        }
         if let advice = run["limit_advice"].text { print("  speed    \(advice)") }
         for notice in run["figures"]["notices"].texts { print("  note     \(notice)") }
         for fields in run["figures"]["warnings"].list {
@@ -146,10 +162,11 @@ struct RunsCommand: AsyncParsableCommand {
         line +=
             "  \(name)  \(figures["pages"].count) pages,"
             + " \(figures["items"].count) items"
+        if run["pass"].isObject { line += ", pass \(run["pass"]["number"].count)" }
         if let node = run["node"].text { line += " on \(node)" }
         let letters = run["dead_letters"].count
         if letters > 0 { line += ", \(letters) dead letter\(letters == 1 ? "" : "s")" }
-        let warnings = figures["warnings"].list.count
+        let warnings = figures["warnings"].list.count { $0["is_note"].count == 0 }
         if warnings > 0 { line += ", \(warnings) warning\(warnings == 1 ? "" : "s")" }
         let texts = [
             run["waits_for"].text.map { "waiting: " + $0 }, run["forecast"].text, run["reason"].text,
@@ -160,6 +177,12 @@ struct RunsCommand: AsyncParsableCommand {
 }
 
 extension NodeAddress {
+    /// As `runID`, except that any pass of a job stands for its latest.
+    func latestRunID(of text: String) async throws -> String {
+        let id = try await runID(of: text)
+        guard try await ask("/runs/\(id)")["pass"]["is_superseded"].count > 0 else { return id }
+        return try await ask("/jobs/\(id)/latest")["run_id"].text ?? id
+    }
     /// The id of the run that a user has given by its id, its name or the start of its id.
     func runID(of text: String) async throws -> String {
         if let id = UUIDv7(text) { return id.description }

@@ -56,6 +56,7 @@ package struct CrawlExport {
         try export.addRequests()
         try export.addHosts()
         try export.addRunRows()
+        try JobHistory.export(of: store) { export.add($0) }
         try export.addLists(of: extras)
         export.add(extras.overrides)
         try export.finish()

@@ -194,19 +194,11 @@ package final class StoredRun: Sendable {
 
     /// Visits the crawl log, oldest row first, until `visit` returns false.
     ///
-    /// - Parameters:
-    ///   - last: Visits only the newest N matching rows.
-    ///   - host: Visits only this host's rows.
-    ///   - failedOnly: Visits only failed fetches and error statuses.
-    package func forEachFetch(
-        last: Int? = nil, host: String? = nil, failedOnly: Bool = false, _ visit: (LogRow) -> Bool
-    ) throws(StoreError) {
-        func matches(_ row: LogRow) -> Bool {
-            if failedOnly, row.error == nil { return false }
-            guard let host else { return true }
-            // Rows of earlier versions may have no URL, and so no host.
-            return (try? WebURL(row.url)).map { $0.host == host } ?? false
-        }
+    /// - Parameter last: Visits only the newest N matching rows.
+    package func forEachFetch(last: Int? = nil, _ filter: LogFilter, _ visit: (LogRow) -> Bool)
+        throws(StoreError)
+    {
+        let matches = filter.includes
         guard let last else {
             return try frontier.crawlLog.scan(reversed: false) { !matches($0) || visit($0) }
         }
@@ -216,6 +208,22 @@ package final class StoredRun: Sendable {
             return rows.count < last
         }
         for row in rows.reversed() where !visit(row) { return }
+    }
+
+    /// The first matching rows after a position in the crawl log, and the position at which it has stopped
+    /// reading. That is nil at the log's end.
+    package func fetches(_ filter: LogFilter, after position: UInt64, limit: Int, scannedMax: Int)
+        throws(StoreError) -> (rows: [LogRow], next: UInt64?)
+    {
+        var rows: [LogRow] = []
+        var (scanned, next): (Int, UInt64?) = (0, nil)
+        try frontier.crawlLog.scan(after: position) { number, row in
+            if filter.includes(row) { rows.append(row) }
+            scanned += 1
+            if rows.count == limit || scanned == scannedMax { next = number }
+            return next == nil
+        }
+        return (rows, next)
     }
 
     // MARK: Changing

@@ -168,6 +168,11 @@ extension LogRow {
 extension LogRow: JSONRepresentable {
     package func writeJSON(to writer: inout JSONWriter) {
         writer.beginObject()
+        writeMembers(to: &writer)
+        writer.endObject()
+    }
+
+    package func writeMembers(to writer: inout JSONWriter) {
         writer.field("at", at.description)
         writer.field("url", url)
         writer.field("end", "\(end)")
@@ -179,6 +184,5 @@ extension LogRow: JSONRepresentable {
         writer.field("wire_bytes", wireBytes)
         writer.field("fetch_ms", fetchMs)
         writer.field("depth", depth)
-        writer.endObject()
     }
 }

@@ -133,7 +133,8 @@ extension EngineConfiguration {
             "download_config.contact", .api, .optionalText(\.download.contact, lengthMax: 256),
             "URL or email address of the crawl's operator, included in the default user agent."),
         ConfigurationKey(
-            "download_config.rate_limit", .api, .optionalNumber(\.download.rateLimit, 1...1_000_000, .count),
+            "download_config.rate_limit", .run(job: .atMost, api: true, version: 10, widens: .never),
+            .optionalNumber(\.download.rateLimit, 1...1_000_000, .count),
             "Default rate limit per module, in requests/s."),
         ConfigurationKey(
             "download_config.enable_rate_limit", .api, .boolean(\.download.enableRateLimit),

@@ -12,7 +12,7 @@ import { refreshSteering } from './steering.js';
  * @typedef {import('./dom.js').Cell} Cell
  * @typedef {Record<string, number>} Counts
  * @typedef {{code: string, subject: string, severity: string, count: number, example: string,
- *   cause: string, remedy: string}} Warning
+ *   cause: string, remedy: string, is_note?: boolean}} Warning
  * @typedef {{at: string, url: string, end: string, attempt: number, status?: number, error: string,
  *   message?: string}} Fetch
  * @typedef {{id: string, modules: string[], name?: string, account: string, platform: string, state: string,
@@ -36,6 +36,7 @@ const STATE_COLORS = { completed: 'good', limited: 'warn', suspended: 'warn', fa
 const CHANGES = {
   new: 'New', changed: 'Changed', removed: 'Removed', unchanged: 'Unchanged',
   not_modified: 'Pages not modified', overdue: 'Pages overdue',
+  refreshed_pages: 'Pages refreshed', new_pages: 'New pages', indexed_pages: 'Pages in the index',
 };
 
 /** The run's figures when its failures were last listed. */
@@ -64,11 +65,10 @@ export const runLink = (id, modules, node) =>
   ({ text: `${modules}\u00a0#${id.slice(-6)}${node ? ` on ${node}` : ''}`, fragment: `runs/${id}` });
 
 /**
- * A run's warnings without the note about links to other sites, which nearly every crawl has.
+ * A run's warnings without its notes, which mean that nothing is missing.
  * @type {(figures: Run['figures']) => Warning[]}
  */
-export const gapsOf = ({ warnings = [] }) =>
-  warnings.filter(({ code, severity }) => code !== 'out_of_scope' || severity === 'limit');
+export const gapsOf = ({ warnings = [] }) => warnings.filter(({ is_note }) => !is_note);
 
 /** @type {(run: Run) => import('./dom.js').StyledCell} */
 export const stateCell = ({ state, paused, figures }) => (state === 'completed' && gapsOf(figures).length
@@ -135,13 +135,20 @@ function renderRun(run) {
     },
   }));
   byId('run-changes').hidden = !changes;
-  renderList('run-change-counts', Object.entries(CHANGES).map(([name, label]) =>
-    [label, formatNumber(changes ? changes[name] : 0)]));
+  const { stale_pages = 0, indexed_pages = 0 } = changes || {};
+  const staleShare = indexed_pages ? `${(100 * stale_pages / indexed_pages).toFixed(1)}%` : 'unknown';
+  renderList('run-change-counts', Object.entries({
+    ...Object.fromEntries(Object.entries(CHANGES).map(([name, label]) =>
+      [label, formatNumber((changes && changes[name]) || 0)])),
+    'Stale (estimate)': staleShare,
+  }));
   byId('run-incomplete').hidden = !warnings.length;
   byId('run-incomplete').classList.toggle('incomplete', gapsOf(figures).length > 0);
   setText(byId('run-warnings-note'), gapsOf(figures).length ? 'this run may be incomplete' : '');
   renderTable('run-warnings', warnings.map(warning =>
-    [`${warning.code} ${warning.subject}`, [warning.code, ...warningCells(warning)]]));
+    [`${warning.code} ${warning.subject}`, [
+      warning.is_note ? `${warning.code} (note)` : warning.code, ...warningCells(warning),
+    ]]));
 }
 
 /**

@@ -13,7 +13,7 @@ package enum CommandVersion {
     /// The version of the previous release. A node takes no work until its cluster has reached it.
     package static let oldest: UInt8 = 8
     /// The newest version that this build understands.
-    package static let supported: UInt8 = 9
+    package static let supported: UInt8 = 10
 
     // Stored logs and runs keep the rules of their own version, which these name.
 
@@ -40,6 +40,8 @@ package enum CommandVersion {
     package static let urlControls: UInt8 = 7
     /// Introduced the slot that a changed run keeps, and stops that new work does not undo.
     package static let amendments: UInt8 = 8
+    /// Introduced the passes of jobs, and blocks that remove items.
+    package static let recrawls: UInt8 = UInt8(JobPlace.recrawlVersion)
 
     /// The layout of a run that was submitted at this version.
     package static func seenLayout(at version: UInt8) -> SeenLayout {
@@ -59,6 +61,8 @@ extension ControlCommand {
         // These lead to a cluster's first raise.
         case .renew, .expire, .forget: CommandVersion.initial
         case .raiseVersion(let version): version
+        case .endSeries: CommandVersion.recrawls
+        case .submit(let run, _, _, _) where run.series != nil: CommandVersion.recrawls
         case .submit, .adopt, .claim, .report, .cancel, .cancelTasks, .setPaused, .replaceSettings,
             .resetSchedule, .fire, .shards, .setBusyRuns, .reopen, .resume, .stop, .change, .removedLetters,
             .setFault, .erase, .journal:

@@ -45,6 +45,8 @@ package enum ControlCommand: Codable, Sendable, Equatable {
     case stop(run: String, from: ControlRun.Revision, record: String?)
     /// Replaces the record of a run that is sharded, has no owner, or moves to the shards.
     case change(run: String, from: ControlRun.Revision, record: String, effect: ControlRun.Effect)
+    /// Releases a job's latest pass, whose history has been deleted.
+    case endSeries(run: String)
 }
 
 /// What a command did.

@@ -126,6 +126,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             nodes[member]?.faultChangedAtMs = nowMs
         case .erase(let ids): return runs.erase(ids) ? .done : .stale
         case .journal(let change): return perform(change)
+        case .endSeries(let id): return update(id) { $0.phase == .ended ? $0.superseded : nil }
         }
         return .done
     }
@@ -255,6 +256,9 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             return .unknownModule(name: name)
         }
         guard runs.openBytes < Self.openBytesMax else { return .queueFull }
+        // A job has at most one unfinished pass, so its schedule cannot flood the queue.
+        if run.follows != nil { return runs.succeed(with: withConstraints(run)) ? .run(id: run.id) : .stale }
+        guard runs.latestPass(of: run.series) == nil else { return .stale }
         let waiting = runs.waiting
         if waiting.count >= queueLimit {
             guard let time, let last = waiting.filter({ !$0.hasStarted }).max(by: Self.startsBefore),
@@ -273,6 +277,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         // An older member does not decode these fields.
         if commandVersion < CommandVersion.isolation { (run.account, run.summary) = (nil, nil) }
         if commandVersion < CommandVersion.scheduledTasks { run.isStream = nil }
+        if commandVersion < CommandVersion.recrawls { (run.series, run.isSuperseded) = (nil, nil) }
         var keys = Set((run.seedDomains ?? []).map { "domain:" + $0 })
         let pinsModules = run.isSharded == true && commandVersion >= CommandVersion.faults
         let candidates = pinsModules ? Array(ShardCandidates(self).nodes.values) : []
@@ -317,6 +322,8 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         if run.phase == .ended { run.endedAtMs = nowMs }
         // An older member does not decode this field.
         if commandVersion < CommandVersion.steering { run.isKept = nil }
+        // The cluster's own job keeps the name.
+        if runs.latestPass(of: run.series) != nil { run = run.superseded }
         runs.put(run)
     }
 

@@ -3,7 +3,7 @@
 extension ControlRun {
     /// The run, queued for a new owner.
     var reopened: ControlRun? {
-        guard cancellation == nil, isCancelling != true else { return nil }
+        guard cancellation == nil, isCancelling != true, isSuperseded != true else { return nil }
         var run = self
         run.phase = .queued
         run.owner = nil
@@ -17,9 +17,10 @@ extension ControlRun {
 
     /// - Parameter record: Nil for a sharded run that has started.
     func stopped(record: String?, atMs nowMs: Int64) -> ControlRun? {
-        guard isUnfinished, cancellation == nil else { return nil }
+        guard isUnfinished || isLatestPass, cancellation == nil else { return nil }
         var run = self
-        guard owner == nil, let record else {
+        // Between the passes of a sharded job, no coordinator would report the stop.
+        guard owner == nil || !isUnfinished && isSharded == true, let record else {
             run.isStopping = true
             return run
         }
@@ -41,7 +42,7 @@ extension ControlRun {
     }
 
     func changed(_ record: String, _ effect: Effect, version: UInt8) -> ControlRun? {
-        guard cancellation == nil, isStopping != true else { return nil }
+        guard cancellation == nil, isStopping != true, isSuperseded != true else { return nil }
         var run = self
         if effect == .amends {
             run.amendedJob = record

@@ -75,6 +75,12 @@ package struct ControlRun: Codable, Sendable, Equatable {
     package var isStopping: Bool?
     /// True if an operator has stopped it. Retention then leaves it alone.
     package var isKept: Bool?
+    /// Identifies the job that it is a pass of.
+    package var series: String?
+    /// For a pass that is being submitted, the `successionMark` of the latest one.
+    package var follows: String?
+    /// True once a later pass exists, or the job's history is deleted.
+    package var isSuperseded: Bool?
     /// When the run ended, in cluster time.
     package var endedAtMs: Int64?
 

@@ -22,6 +22,8 @@ package struct ControlRunTable: Sendable, Equatable {
     private var shares: [String?: (count: Int, bytes: Int)] = [:]
     package private(set) var evictions = Evictions()
     private var idsByKey: [String: String] = [:]
+    /// The id of each job's latest pass.
+    private var idsBySeries: [String: String] = [:]
     /// Runs that changed since `takeChanged`.
     private var changed: Set<String> = []
 
@@ -45,13 +47,20 @@ package struct ControlRunTable: Sendable, Equatable {
 
     package func id(forKey key: String?) -> String? { key.flatMap { idsByKey[$0] } }
 
+    package var latestPasses: [ControlRun] { idsBySeries.values.compactMap { all[$0] } }
+
+    package func latestPass(of series: String?) -> ControlRun? {
+        series.flatMap { idsBySeries[$0] }.flatMap { all[$0] }
+    }
+
     mutating func put(_ new: ControlRun) {
         var run = new
         if run.phase == .ended, let summary = run.summary { (run.record, run.summary) = (summary, nil) }
         remove(run.id)
         all[run.id] = run
         if let key = run.idempotencyKey { idsByKey[key] = run.id }
-        if run.isKept == true {
+        if run.isLatestPass, let series = run.series { idsBySeries[series] = run.id }
+        if run.isKept == true || run.phase == .ended && run.isPinned {
             openBytes += run.record.utf8.count
         } else if run.phase == .ended {
             let ending = Ending(run)
@@ -98,7 +107,8 @@ package struct ControlRunTable: Sendable, Equatable {
     private mutating func remove(_ id: String) {
         guard let run = all.removeValue(forKey: id) else { return }
         if let key = run.idempotencyKey { idsByKey[key] = nil }
-        if run.phase == .ended, run.isKept != true {
+        if let series = run.series, idsBySeries[series] == id { idsBySeries[series] = nil }
+        if run.phase == .ended, !run.isPinned {
             if let index = ended.firstIndex(of: Ending(run)) { ended.remove(at: index) }
             count(run, sign: -1)
         } else {
@@ -125,7 +135,7 @@ extension ControlRunTable: Codable {
 
     /// Finished runs come in order, so that decoding only appends to the index.
     package func encode(to encoder: any Encoder) throws {
-        let others = all.values.filter { $0.phase != .ended || $0.isKept == true }.sorted { $0.id < $1.id }
+        let others = all.values.filter { $0.phase != .ended || $0.isPinned }.sorted { $0.id < $1.id }
         try (ended.compactMap { all[$0.id] } + others).encode(to: encoder)
     }
 }

@@ -56,6 +56,7 @@ final class NodeHealth: Sendable {
     private struct State {
         var phase = Phase.warmingUp
         var known: (readiness: Readiness, at: LoopInstant)?
+        var retiresUntil: LoopInstant = LoopInstant(nanoseconds: 0)
     }
 
     /// DNS counts as degraded after this many consecutive failed lookups, for `lookupsMs` after the last. The
@@ -88,6 +89,9 @@ final class NodeHealth: Sendable {
     }
 
     var isStopping: Bool { state.withLock { $0.phase == .stopping } }
+
+    /// Takes no runs or shards for a time, within which the node is removed from its cluster.
+    func retire(forMs ms: Int) { state.withLock { $0.retiresUntil = LoopInstant.now().advanced(byMs: ms) } }
 
     /// Invalidates the cached readiness.
     func changed() { state.withLock { $0.known = nil } }
@@ -253,7 +257,8 @@ final class NodeHealth: Sendable {
 
     /// Whether the cluster may place runs on this node.
     func acceptsRuns() async -> Bool {
-        guard state.withLock({ $0.phase == .open }), await !manager.ownPauses.contains(.node),
+        guard state.withLock({ $0.phase == .open && $0.retiresUntil <= .now() }),
+            await !manager.ownPauses.contains(.node),
             await !manager.table.isBackingOff(at: .now())
         else {
             return false

@@ -17,10 +17,12 @@ struct RouteTable: Sendable {
             CacheRoutes(node: node), ObservationRoutes(node: node), AccountRoutes(node: node),
             RegionRoutes(node: node), IdentityRoutes(node: node), RetryRoutes(node: node),
             ItemRoutes(node: node), DomainRoutes(node: node),
-            StreamRoutes(node: node),
+            StreamRoutes(node: node), ExportRoutes(node: node),
         ]
         if node.manager.setup.configuration.api.scrape { groups.append(ScrapeRoutes(node: node)) }
-        if node.manager.setup.configuration.jobs.isEnabled { groups.append(JobRoutes(node: node)) }
+        if node.manager.setup.configuration.jobs.isEnabled {
+            groups += [JobRoutes(node: node), PassRoutes(node: node)]
+        }
         return groups.flatMap { $0.routes } + DashboardPage.routes
     }
 

@@ -72,7 +72,10 @@ struct AccountEraser: Sendable {
         var cancelled: Set<String> = []
         while true {
             let runs = await node.runIndex.recentRuns(in: scope)
-            let open = runs.filter { !hasEnded($0) }.map(\.id)
+            // A schedule would otherwise start another pass during the erasure.
+            let scheduled = runs.filter { $0.latestPass?.awaitsNextPass == true }.map(\.id)
+            for id in scheduled { try await node.stop(id) }
+            let open = runs.filter { !hasEnded($0) }.map(\.id) + scheduled
             if open.isEmpty { return try await node.runIndex.ids(in: scope) }
             let new = open.filter { cancelled.insert($0).inserted }
             for id in new { try await cancel(id) }
@@ -195,13 +198,8 @@ struct AccountEraser: Sendable {
     }
 
     private func eraseCrawlHistory() async throws {
-        var stores: [any RunStoreHost] = [manager.runtime.store]
-        if let shards = node.cluster?.shards {
-            guard await shards.unavailableCount == 0 else { throw Self.incomplete("a shard is unavailable") }
-            for shard in await shards.openShards { stores.append(shard.store) }
-        }
-        do throws(StoreError) {
-            for store in stores { try await CrawlHistory.erase(account: account, in: store) }
+        do {
+            try await node.eraseHistory(of: account, named: nil)
         } catch {
             throw Self.incomplete("\(error)")
         }

@@ -12,6 +12,8 @@ final class RunIndex: Sendable {
         let modules: [String]
         let state: RunRecord.State
         let usage: Usage
+        /// The whole record, if it is a job's latest pass.
+        let latestPass: RunRecord?
 
         init(_ record: RunRecord) {
             id = record.id
@@ -20,6 +22,7 @@ final class RunIndex: Sendable {
             modules = record.modules
             state = record.state
             usage = Usage(record)
+            latestPass = record.isLatestPass ? record : nil
         }
     }
 
@@ -56,8 +59,26 @@ final class RunIndex: Sendable {
         return await recentRuns(in: accounts).map(\.id)
     }
 
-    /// The ids of these accounts' runs that have this name, or begin with the text.
+    /// The latest pass of each job with a history or a schedule.
+    func latestPasses() async -> [RunRecord] {
+        guard let client else { return await manager.read { $0.latestPasses } }
+        return client.replica.read { $0.runs.latestPasses }.compactMap { decode($0)?.latestPass }
+    }
+
+    /// The latest pass of the job that `record` is a pass of.
+    func latestPass(of record: RunRecord) async -> RunRecord? {
+        guard let key = record.seriesKey else { return nil }
+        return await latestPasses().first { $0.seriesKey == key }
+    }
+
+    /// Whether a later pass needs the lists that came with this run.
+    func usesLists(of id: String) async -> Bool { await latestPasses().contains { $0.pass?.lists == id } }
+
+    /// The ids of these accounts' runs that have this name, or begin with the text. A job's name stands for
+    /// its latest pass.
     func ids(selectedBy text: String, in accounts: AccountScope) async throws(NodeError) -> [String] {
+        let passes = await latestPasses().filter { $0.name == text && accounts.includes($0.account) }
+        guard passes.isEmpty else { return passes.map(\.id) }
         let prefix = text.lowercased()
         guard client == nil else {
             return await recentRuns(in: accounts).filter { $0.name == text || $0.id.hasPrefix(prefix) }

@@ -21,7 +21,7 @@ struct Usage: Codable, Sendable {
         pages = figures.pages
         requests = figures.requests
         items = figures.items
-        bytes = figures.bytes
+        bytes = figures.bytes + record.historyBytes
         deadLetters = record.deadLetters
     }
 

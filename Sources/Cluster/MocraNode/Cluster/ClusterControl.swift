@@ -74,7 +74,13 @@ struct ClusterControl: RunDispatcher {
 
     private func submit(_ record: RunRecord, _ order: RunOrder) async throws(NodeError) -> RunRecord {
         let limits = manager.setup.configuration.limits
-        let run = ControlRun(record, manager)
+        var run = ControlRun(record, manager)
+        if let latest = client.replica.read({ [series = run.series] in $0.runs.latestPass(of: series) }) {
+            guard RunRecord(latest) == order.predecessor else { throw .jobChanged(record) }
+            run.follows = latest.successionMark
+        } else if order.predecessor != nil {
+            throw .jobChanged(record)
+        }
         let deadline = LoopInstant.now().advanced(byMs: RunManager.roomMs)
         while true {
             let command = ControlCommand.submit(
@@ -85,7 +91,8 @@ struct ClusterControl: RunDispatcher {
             case .run(let id): return self.record(id) ?? record
             case .unknownModule(let name):
                 throw NodeError(.unavailable("no node with module \(name) has joined the cluster yet"))
-            case .queueFull, .done, .stale, .unknownRun, .acquired:
+            case .stale: throw .jobChanged(record)
+            case .queueFull, .done, .unknownRun, .acquired:
                 try await manager.admitWaiter(order)
                 let hasSpace = await waitForFreeSpace(limit: limits.maxQueueDepth, until: deadline)
                 await manager.waiterLeft()
@@ -148,7 +155,8 @@ struct ClusterControl: RunDispatcher {
 
     func stop(_ id: String) async throws {
         while true {
-            let (run, record) = try known(id)
+            let latest = client.replica.read { $0.runs.latestPass(of: $0.runs[id]?.series) }
+            let (run, record) = try known(latest?.id ?? id)
             guard record.isStopped != true else { return }
             try record.checkStoppable()
             // The command fails if the run has started or ended meanwhile.
@@ -184,7 +192,7 @@ struct ClusterControl: RunDispatcher {
         var record = new
         let count = client.replica.read { $0.shards?.shards.count } ?? manager.setup.configuration.raft.shards
         // A job's results are read from the disk of one node.
-        if count > 0, new.scrapeJob == nil { record.shards = count }
+        if count > 0, new.scrapeJob == nil, new.pass?.isOnOneNode != true { record.shards = count }
         return record
     }
 

@@ -36,13 +36,15 @@ struct ClusterWideRoutes: Sendable {
         case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"):
             route.handle = refreshing { try await askOwner(local, $0) }
         case (.post, RunRoutes.resumePattern), (.post, JobRoutes.resumePattern),
-            (.post, JobRoutes.changePattern), (.post, JobRoutes.uploadPattern):
+            (.post, JobRoutes.changePattern), (.post, JobRoutes.movePattern),
+            (.post, JobRoutes.uploadPattern):
             route.handle = refreshing { call in
                 let id = try call.runID()
                 let isOnOneNode = cluster.control.client.replica.read { $0.runs[id]?.isOnOneNode == true }
                 return isOnOneNode ? try await askOwner(local, call) : try await local.handle(call)
             }
-        case (.post, "/runs/{id}/stop"), (.delete, "/runs/{id}"), (.get, "/jobs/{id}"):
+        case (.post, "/runs/{id}/stop"), (.delete, "/runs/{id}"), (.get, "/jobs/{id}"),
+            (.get, PassRoutes.latestPattern), (.delete, PassRoutes.historyPattern):
             route.handle = refreshing(local.handle)
         case (_, RetryRoutes.pattern):
             route.handle = refreshing { try await askOwner(local, $0) }

@@ -38,6 +38,8 @@ extension ControlRun {
         summary = record.withoutInput.map { json($0) }
         hasStarted = record.starts > 0
         if record.isKept { isKept = true }
+        series = record.seriesKey
+        isSuperseded = record.pass?.isSuperseded
     }
 }
 
@@ -87,6 +89,7 @@ extension RunRecord {
             self.job = job
         }
         deadLetters = max(0, deadLetters - (run.removedLetters ?? 0))
+        if run.isSuperseded == true { pass?.isSuperseded = true }
         if run.isUnfinished, epoch != run.epoch || run.phase == .queued {
             state = .queued
             if run.owner == nil { (node, epoch) = (nil, nil) }
@@ -111,6 +114,11 @@ extension RunRecord {
 
 extension ControlCommand {
     static func stop(_ run: ControlRun, _ record: RunRecord) -> ControlCommand {
+        if record.state.isOver {
+            var stopped = record
+            stopped.isStopped = true
+            return .stop(run: run.id, from: run.revision, record: json(stopped))
+        }
         // Shards may still have items to deliver, for which they need a coordinator.
         let endsAtOnce = run.isSharded != true || record.starts == 0
         return .stop(

@@ -164,7 +164,10 @@ struct RunAligner {
             guard run.owner == member else { return abandon(local, on: manager) }
             guard var record = local ?? (isGranted ? RunRecord(run)?.restarted : nil) else { return }
             // A run that comes back resumes from the state that it left here.
-            if isGranted { (record.state, record.endedAt, record.reason) = (.queued, nil, nil) }
+            if isGranted {
+                (record.state, record.endedAt, record.reason) = (.queued, nil, nil)
+                record.pass?.isSuperseded = nil
+            }
             // An operator may have changed the run while it had no owner.
             if isGranted, run.isReopened == true {
                 record.job = RunRecord(run)?.job
@@ -178,6 +181,10 @@ struct RunAligner {
             manager.save(id)
         }
         if isGranted { manager.grants?.grant(id) }
+        if run.isSuperseded == true, manager.table.runs[id]?.isLatestPass == true {
+            manager.table.setSuperseded(id)
+            manager.save(id)
+        }
         if run.cancellation != nil, manager.table.runs[id]?.isCancelled != true {
             // It fails only for a run that has already ended, whose report then settles the state.
             try? manager.cancel(id)
@@ -233,6 +240,7 @@ struct RunAligner {
         record.state = .cancelled
         record.epoch = nil
         record.isCancelled = nil
+        record.pass?.isSuperseded = true
         record.deadLetters = 0
         (record.reason, record.endedAt) = ("moved to another node", WallClockInstant.now().description)
         manager.table.put(record)

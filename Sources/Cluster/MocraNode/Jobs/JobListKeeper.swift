@@ -129,13 +129,15 @@ struct JobListKeeper: Sendable {
         guard await cluster?.control.refresh() ?? true else { return }
         for (run, path) in await BlockingPool.disk.run({ lists.removeOldUploads() })
         where await runIndex.account(of: run) == nil {
+            if await runIndex.usesLists(of: run) { continue }
             await BlockingPool.disk.run { JobLists.remove(path) }
         }
     }
 
     /// Returns whether this node now has all of the job's files.
     private func copyFiles(of record: RunRecord) async throws -> Bool {
-        guard let cluster, record.state != .cancelled else { return true }
+        let isNeeded = record.pass == nil ? record.state != .cancelled : record.isLatestPass
+        guard let cluster, isNeeded else { return true }
         for name in lists.missingFiles(of: record) {
             for member in cluster.raft.status.members.shuffled()
             where try await copy(name, of: record, from: member.id, cluster.peers) {

@@ -7,7 +7,7 @@ import MocraFastPath
 ///
 /// ```
 /// data/job-lists/ACCOUNT/uploads/ID     an upload that no job has taken yet
-/// data/job-lists/ACCOUNT/RUN/           a job's seed copies, ranks and block lists
+/// data/job-lists/ACCOUNT/RUN/           a job's seed copies, ranks and block lists, for all its passes
 /// ```
 /// Isolation: any thread. Calls block.
 struct JobLists: Sendable {
@@ -19,7 +19,9 @@ struct JobLists: Sendable {
 
     init(_ files: NodeFiles) { root = files.path + "/job-lists" }
 
-    func directory(of record: RunRecord) -> String { "\(directory(ofAccount: record.account))/\(record.id)" }
+    func directory(of record: RunRecord) -> String {
+        "\(directory(ofAccount: record.account))/\(record.pass?.lists ?? record.id)"
+    }
 
     func uploads(of account: String) -> String { "\(directory(ofAccount: account))/\(Self.uploadsName)" }
 

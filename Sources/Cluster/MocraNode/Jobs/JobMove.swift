@@ -16,21 +16,43 @@ struct JobMove {
     /// Returns the warnings for the user.
     func resume(_ ended: RunRecord, changing change: RunChange) async throws -> [String] {
         var warnings: [String] = []
-        if let control = node.cluster?.control, let count = node.cluster?.shards?.context.count,
-            ended.shards == nil
-        {
+        if node.cluster?.shards != nil, ended.shards == nil {
             do {
-                return try await node.gate.resuming(ended.id) {
-                    try await move(try ended.resumed(change), toShards: count, control)
-                }
+                return try await move(ended, changing: change)
             } catch StoreError.foreign(_, let reason) {
-                let cause = reason.replacing(
-                    CrawlExport.remedy, with: "stop it again once they are delivered")
-                warnings = ["warning: the run stays on one node, and is lost with its disk, since \(cause)"]
+                warnings = [
+                    "warning: the run stays on one node, and is lost with its disk, since "
+                        + Self.cause(reason)
+                ]
             }
         }
         try await node.gate.resume(ended.id, changing: change)
         return warnings
+    }
+
+    /// As `resume`, except that a run that cannot move stays as it is.
+    func move(_ ended: RunRecord) async throws -> [String] {
+        do {
+            return try await move(ended) { _ in }
+        } catch StoreError.foreign(_, let reason) {
+            throw NodeError.state("run \(ended.id) cannot move, since \(Self.cause(reason))")
+        }
+    }
+
+    private static func cause(_ reason: String) -> String {
+        reason.replacing(CrawlExport.remedy, with: "resume it, and stop it again once they are delivered")
+    }
+
+    private func move(_ ended: RunRecord, changing change: RunChange) async throws -> [String] {
+        guard let control = node.cluster?.control, let count = node.cluster?.shards?.context.count else {
+            throw StoreError.foreign(path: "", reason: "this node is in no cluster with shards")
+        }
+        guard ended.shards == nil else {
+            throw StoreError.foreign(path: "", reason: "it is on the shards already")
+        }
+        return try await node.gate.resuming(ended.id) {
+            try await move(try ended.resumed(change), toShards: count, control)
+        }
     }
 
     /// Errors: `StoreError.foreign` with the reason why the run cannot move.
@@ -46,10 +68,15 @@ struct JobMove {
         var record = resumed
         record.shards = count
         record.job?.files.append(MovedCrawl.runFileName)
+        record.job?.hasImported = nil
+        record.pass?.isOnOneNode = nil
         return try await manager.withDirectory(of: run.id, goesOn: false) { [record] directory in
             try await BlockingCall.complete { try export(resumed, from: directory) }
             guard try await control.client.send(.change(run, to: record, .movesToShards)) == .done else {
                 throw NodeError.state("run \(run.id) has just been resumed or deleted")
+            }
+            if let name = record.name, record.hasHistory {
+                try await JobHistory.erase(account: record.account, name: name, in: manager.runtime.store)
             }
             let note =
                 "the run has moved to the shards, without its crawl log and the cookies that servers set"

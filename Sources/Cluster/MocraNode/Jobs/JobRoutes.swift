@@ -26,6 +26,7 @@ struct JobRoutes: RouteGroup {
     }
 
     static let resumePattern: String = "/jobs/{id}/resume"
+    static let movePattern: String = "/jobs/{id}/move"
     static let changePattern: String = "/jobs/{id}/change"
     static let uploadPattern: String = "/jobs/{id}/uploads"
 
@@ -87,6 +88,17 @@ struct JobRoutes: RouteGroup {
                 others: [Self.forbidden, Self.notFound, (409, "The run was cancelled, or is stopping.")],
                 answers: (200, Self.accepted), handle: { try await change($0, resumes: false) }),
             APIRoute(
+                method: .post, pattern: Self.movePattern, access: .write, scope: .run,
+                text: "Continue a job that has ended on one node on the cluster's shards.",
+                others: [Self.forbidden, Self.notFound, (409, "The run cannot move.")],
+                answers: (200, Self.accepted),
+                handle: { call in
+                    try Self.requireRole(of: call.caller)
+                    let record = try await run(of: call).record
+                    return try .json(
+                        Accepted(runId: record.id, warnings: try await JobMove(node: node).move(record)))
+                }),
+            APIRoute(
                 method: .post, pattern: "/jobs/uploads", access: .write, scope: .accounts,
                 text: "Upload a piece of a list in Base64. A job names the list as `upload:ID`.",
                 parameters: [Self.account], body: Self.piece,
@@ -117,6 +129,11 @@ struct JobRoutes: RouteGroup {
         }
         let id = Self.identifiers.next()
         order.id = id
+        order.pass = JobPass(submitted: id.description, after: nil, at: .now())
+        // A replica that is behind makes the dispatch fail.
+        if call.query["name"] != nil { _ = await cluster?.control.refresh() }
+        order.predecessor = await node.runIndex.latestPass(of: RunRecord(order, id: id))
+        order.pass = JobPass(submitted: id.description, after: order.predecessor, at: .now())
         var record = RunRecord(order, id: id)
         record = cluster?.control.sharded(record) ?? record
         let directory = JobLists(manager.files).directory(of: record)
@@ -124,7 +141,13 @@ struct JobRoutes: RouteGroup {
             let (job, uploads, warnings) = try await Self.readers.run { [record] in
                 try accept(call.upload, of: call.caller, for: record)
             }
-            order.job = job
+            record.job = job
+            let succession = JobSuccession(record: record, earlier: order.predecessor)
+            if let refusal = succession.refusal { throw APIError(400, "job", refusal) }
+            order.job = try await BlockingPool.disk.run {
+                try succession.inheriting(from: JobLists(manager.files))
+            }
+            if job.series == nil { order.pass = nil }
             let run = try await node.gate.dispatch(order)
             await BlockingPool.disk.run { uploads.forEach(JobLists.remove) }
             return try .json(Accepted(runId: run.id, warnings: warnings), status: 202)
@@ -144,10 +167,10 @@ struct JobRoutes: RouteGroup {
         }
         defer { Self.changing.withLock { _ = $0.remove(id) } }
         let (record, earlier) = try await run(of: call)
-        let continues = resumes && (record.state.isOver || file == nil)
+        var continues = resumes && (record.state.isOver || file == nil)
         // A run that would refuse the change must get no lists.
         _ = try continues ? record.resumed { _ in } : record.changed { _ in }
-        let (job, uploads, notes) = try await Self.readers.run {
+        let (job, uploads, notes) = try await Self.readers.run { [continues] in
             try accept(Array((file ?? "{}").utf8), of: call.caller, for: record) { place in
                 place.keepsTimeLimit = !continues
                 place.keepsPatterns = keepsPatterns
@@ -160,6 +183,11 @@ struct JobRoutes: RouteGroup {
             current.job = job
         }
         var warnings = notes
+        // A confirmation is about the pass that has ended. Any other change is for the next one.
+        if record.awaitsNextPass, file != nil, job.series?.confirmsRemovals != true {
+            continues = false
+            warnings.append("the change applies from the next pass")
+        }
         if continues {
             warnings += try await JobMove(node: node).resume(record, changing: replace)
         } else if let cluster {

@@ -147,9 +147,8 @@ final class EngineFactory: Sendable {
         if record.scrapeJob != nil || record.job != nil {
             options.sharedDelayMs = nodeConfiguration(of: record).politeness.delayMs
         }
-        if record.shards == nil, let limitMs = job(of: record)?.settings.maxTimeMs {
-            options.maxTimeMs = max(0, limitMs - (record.usedMs ?? 0))
-        }
+        let limitMs: Int? = job(of: record)?.settings.maxTimeMs
+        if record.shards == nil, let limitMs { options.maxTimeMs = max(0, limitMs - (record.usedMs ?? 0)) }
         options.seedRevision = record.job?.seedRevision
         options.paces = paces
         options.onUploadTrouble = { [log, pulse, id = record.id] in
@@ -168,9 +167,7 @@ final class EngineFactory: Sendable {
                 self?.cancellingRuns.withLock { $0.contains(id) } ?? false
             }
         }
-        options.history = HistoryOptions(
-            account: record.account, confirmsRemovals: record.meta["confirm_removals"] == "true")
-        options.history.adoptsRows = record.meta["adopt_rows"] == "true"
+        options.history = HistoryOptions(record, limitMs: limitMs)
         options.dataRoot = files.path
         options.hostOrders = orders
         options.trace = record.traceparent.flatMap { TraceContext(parent: $0) }
@@ -336,7 +333,8 @@ final class EngineFactory: Sendable {
             return createdMs <= time.milliseconds || record.createdAt <= time.description ? restore : nil
         }
         (context.isSharded, context.isStream) = (record.shards != nil, record.isStream == true)
-        context.continuesUnsharded = record.job?.files.contains(MovedCrawl.runFileName) == true
+        context.continuesUnsharded =
+            record.job?.files.contains(MovedCrawl.runFileName) == true && record.job?.hasImported != true
         pulse.sink(NodePulse.savedFiles, of: record.id, error: nil)
         context.uploadsLeftovers = context.isSharded && record.state == .cancelled
         // CSV columns follow the order in which the modules are declared.
@@ -385,6 +383,17 @@ final class EngineFactory: Sendable {
             throw .state("module \(module.name) no longer takes a stream: restore stream, or cancel this run")
         }
         return modules.first?.traits.stream?.resultSink
+    }
+}
+
+extension HistoryOptions {
+    fileprivate init(_ record: RunRecord, limitMs: Int?) {
+        let series: JobSeries? = record.job?.series
+        self.init(account: record.account)
+        name = record.name
+        confirmsRemovals = series?.confirmsRemovals ?? (record.meta["confirm_removals"] == "true")
+        adoptsRows = series?.adoptsRows ?? (record.meta["adopt_rows"] == "true")
+        if record.shards != nil { shardedMaxTimeMs = limitMs }
     }
 }
 

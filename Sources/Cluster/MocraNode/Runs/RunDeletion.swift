@@ -43,6 +43,10 @@ struct RunDeletion: Sendable {
         guard record.isStream != true || record.state == .cancelled else {
             throw NodeError.state("run \(id) belongs to a stream: cancel it first")
         }
+        guard !record.isLatestPass else {
+            throw NodeError.state(
+                "run \(id) is the latest pass of job \(record.name ?? ""): run --delete-history first")
+        }
         var forPeers = call
         forPeers.query = [:]
         try await check(
@@ -110,10 +114,11 @@ struct RunDeletion: Sendable {
         if isKept { try RunOwners(files: manager.files).record(record) }
         try await Self.forget(id, keepsFiles: isKept, on: manager)
         await manager.records.flush()
+        let areListsUsed = await node.runIndex.usesLists(of: id)
         await BlockingPool.disk.run { [record] in
             // Retention removes a directory that has this marker.
             JobLists.remove(RunDirectory(directory).shardedMarkerPath)
-            JobLists.remove(JobLists(manager.files).directory(of: record))
+            if !areListsUsed { JobLists.remove(JobLists(manager.files).directory(of: record)) }
         }
         let place = node.cluster == nil ? "runs/\(id)" : "runs/\(id) on node \(manager.setup.nodeID)"
         return Remains(kept: isKept ? [place] : [])

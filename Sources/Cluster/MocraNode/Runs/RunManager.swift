@@ -151,6 +151,7 @@ actor RunManager: RunDispatcher {
             preconditionIsolated()
             guard !isStopping else { throw .stopping }
             if let known = try archive.known(record.scopedKey, id: order.id?.description) { return known }
+            try table.checkSuccession(of: record, after: order.predecessor)
             let fullModules = table.fullModules(for: record)
             switch table.admit(record, mayShed: order.mayShed) {
             case .known(let id):
@@ -178,6 +179,7 @@ actor RunManager: RunDispatcher {
     /// Stores a run's first record. If the run can start at once, that record also serves for its start.
     private func persistNew(_ record: RunRecord, dropped: String?) async throws(NodeError) {
         unconfirmed[record.id] = []
+        table.setSuperseded(record.pass?.previous)
         defer { for waiter in unconfirmed.removeValue(forKey: record.id) ?? [] { waiter.resume() } }
         beginNext()
         let isQueued = table.hold(record.id)
@@ -188,12 +190,14 @@ actor RunManager: RunDispatcher {
             // This frees the run's turn at its circuit breaker.
             if !isQueued { table.ended(record.id, .outcome(.stopped), nil, isStopping: true, at: .now()) }
             table.forget(record.id, dropped: dropped)
+            table.setSuperseded(record.pass?.previous, false)
             resumeWaiters(of: record.id)
             resumeForRoom()
             beginNext()
             throw error
         }
         if isQueued { table.release(record.id, hasMore: false) }
+        if let previous = record.pass?.previous { save(previous) }
     }
 
     /// The run with this idempotency key or id, once it is durable.
@@ -498,9 +502,11 @@ actor RunManager: RunDispatcher {
         log.info("run \(id) cancelled")
     }
 
-    /// Stops a run, which is durable after the next `records.flush()`.
-    func stop(run id: String) throws(NodeError) {
-        guard let record = try record(id) else { throw .noRun(id) }
+    /// Stops a run, or the job that it is a pass of, which is durable after the next `records.flush()`.
+    func stop(run given: String) throws(NodeError) {
+        guard let own = try record(given) else { throw .noRun(given) }
+        let record = grants == nil ? table.latestPass(of: own) ?? own : own
+        let id = record.id
         guard record.isStopped != true else { return }
         try record.checkStoppable()
         table.stop(id, at: .now())

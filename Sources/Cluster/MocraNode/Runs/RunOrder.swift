@@ -19,6 +19,9 @@ struct RunOrder: Sendable {
     var task: TaskInput?
     var scrapeJob: ScrapeJob?
     var job: StoredJob?
+    var pass: JobPass?
+    /// The job's latest pass, as the caller has seen it.
+    var predecessor: RunRecord?
     /// Whether it asks for the standing run of its module and account.
     var isStream: Bool = false
 }
@@ -53,6 +56,7 @@ extension RunRecord {
         task = order.task
         scrapeJob = order.scrapeJob
         job = order.job
+        pass = order.pass
         isStream = order.isStream ? true : nil
     }
 }

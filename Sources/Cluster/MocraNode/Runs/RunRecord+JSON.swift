@@ -12,14 +12,15 @@ extension RunRecord {
         return writer.bytes
     }
 
-    func writeMembers(to writer: inout JSONWriter) throws {
+    /// - Parameter marksNotes: Whether the warnings that mean no loss get `is_note`, which is not stored.
+    func writeMembers(to writer: inout JSONWriter, marksNotes: Bool = false) throws {
         writer.field("account", account)
         writer.field("created_at", createdAt)
         writer.field("dead_letters", deadLetters)
         if let endedAt { writer.field("ended_at", endedAt) }
         if let epoch { try writer.encode("epoch", epoch) }
         writer.key("figures")
-        try figures.write(to: &writer)
+        try figures.write(to: &writer, marksNotes: marksNotes)
         writer.field("id", id)
         if let idempotencyKey { writer.field("idempotency_key", idempotencyKey) }
         if let isCancelled { writer.field("is_cancelled", isCancelled) }
@@ -32,6 +33,7 @@ extension RunRecord {
         writer.field("modules", modules)
         if let node { writer.field("node", node) }
         writer.field("origin", origin.rawValue)
+        if let pass { try writer.encode("pass", pass) }
         writer.field("platform", platform)
         writer.field("priority", priority)
         if let reason { writer.field("reason", reason) }
@@ -55,7 +57,7 @@ extension RunRecord {
 }
 
 extension RunFigures {
-    fileprivate func write(to writer: inout JSONWriter) throws {
+    fileprivate func write(to writer: inout JSONWriter, marksNotes: Bool) throws {
         writer.beginObject()
         if let activity { try writer.encode("activity", activity) }
         if let backlog { try writer.encode("backlog", backlog) }
@@ -84,7 +86,12 @@ extension RunFigures {
         writer.map("skipped", skipped) { $0.int($1) }
         writer.map("status_classes", statusClasses) { $0.int($1) }
         writer.field("suspended", suspended)
-        if let warnings { writer.objects("warnings", warnings, write: Self.writeMembers) }
+        if let warnings {
+            writer.objects("warnings", warnings) { writer, warning in
+                Self.writeMembers(to: &writer, of: warning)
+                if marksNotes, !warning.mayMeanLoss { writer.field("is_note", true) }
+            }
+        }
         if let wireBytes { writer.field("wire_bytes", wireBytes) }
         writer.endObject()
     }

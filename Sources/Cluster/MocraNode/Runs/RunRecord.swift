@@ -78,6 +78,8 @@ package struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     var scrapeJob: ScrapeJob?
     /// Set for a job of `mocra crawl`.
     var job: StoredJob?
+    /// Set for a job with a history or a schedule.
+    var pass: JobPass?
 
     var identifier: RunIdentifier? { UUIDv7(id).map { RunIdentifier(high: $0.high, low: $0.low) } }
 

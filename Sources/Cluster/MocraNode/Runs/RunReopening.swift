@@ -15,6 +15,7 @@ extension RunRecord {
         }
         guard state.isOver else { throw NodeError.state("run \(id) is \(state): only an ended run resumes") }
         try checkResumable()
+        try checkNotSuperseded()
         var record = self
         try change(&record)
         record.state = .queued
@@ -31,6 +32,7 @@ extension RunRecord {
         guard state.isOver || isStopped != true else {
             throw NodeError.state("run \(id) is stopping: try again once it has stopped")
         }
+        try checkNotSuperseded()
         var record = self
         try change(&record)
         return record
@@ -38,7 +40,7 @@ extension RunRecord {
 
     /// Whether an operator's stop holds, and retention must leave the run alone. The run may have reached a
     /// limit or its end while it was stopping.
-    var isKept: Bool { state.isOver && isStopped == true }
+    var isKept: Bool { state.isOver && isStopped == true && pass?.isSuperseded != true }
 
     /// The record of a queued run that an operator has stopped.
     func stopped(at now: WallClockInstant) -> RunRecord {
@@ -60,7 +62,7 @@ extension RunRecord {
     }
 
     func checkStoppable() throws(NodeError) {
-        guard !state.isOver, isCancelled != true else {
+        guard !state.isOver || awaitsNextPass, isCancelled != true else {
             throw .state("run \(id) is already \(state.isOver ? state : .cancelled)")
         }
         try checkResumable()
@@ -121,6 +123,7 @@ extension RunManager {
         guard !goesOn || record.state != .cancelled else {
             throw NodeError.state("run \(id) was cancelled and cannot be resumed")
         }
+        if goesOn { try record.checkNotSuperseded() }
         try hold(id)
         // The work may be stored even if `body` fails or the process ends. A run that resumes needlessly ends
         // at once, whereas work in a run that never resumes would be lost.

@@ -101,6 +101,8 @@ struct RunTableMachine: Sendable {
             if record.isCancelled == true { record.state = .cancelled }
             put(record)
         }
+        // The process may have ended between the records of two passes.
+        for record in records { setSuperseded(record.pass?.previous) }
     }
 
     /// The backoff after an error of this machine. Units: milliseconds.
@@ -531,7 +533,7 @@ struct RunTableMachine: Sendable {
     // MARK: Indexes
 
     private static func droppableEnd(of record: RunRecord) -> String? {
-        record.state.isOver && record.state != .suspended && !record.isKept
+        record.state.isOver && record.state != .suspended && !record.isKept && !record.isLatestPass
             ? record.endedAt ?? record.createdAt : nil
     }
 

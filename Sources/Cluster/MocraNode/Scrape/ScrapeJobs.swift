@@ -119,7 +119,7 @@ struct ScrapeJobs: Sendable {
     /// became a dead letter.
     private static func failures(in run: StoredRun) throws -> Failures {
         var (rows, bytes) = ([LogRow](), 0)
-        try run.forEachFetch(failedOnly: true) { row in
+        try run.forEachFetch(LogFilter(isFailedOnly: true)) { row in
             // Step 0 fetches the pages. The other steps look for sitemaps.
             guard row.node == 0, row.end != .retried, row.end == .dead || row.status < 400 else {
                 return true

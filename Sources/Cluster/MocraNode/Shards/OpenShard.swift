@@ -11,6 +11,8 @@ actor OpenShard {
         var starts: Int = 0
         /// The run's coordinator wants the engine to deliver its items and stop. Nil before its first poll.
         var shouldClose: Bool?
+        /// The limit that it closes at, if the engine must know it.
+        var limit: RunOutcome.Limit?
         var isClosed: Bool = false
         /// Operators' changes in progress, which keep the engine open.
         var holds: Int = 0
@@ -149,7 +151,7 @@ actor OpenShard {
             if part.closes || session.part.onlyDelivers, session.engine != nil,
                 session.output?.isRefetching != true
             {
-                session.stop(.close)
+                session.stop(.close, at: part.limit)
             }
         } else if !isPaused, !isClosing, lease.isValid, part.end == nil, !(part.closes && part.isClosed),
             part.retryAt <= .now(), !editedRuns.contains(id)
@@ -220,6 +222,8 @@ actor OpenShard {
         switch result.end {
         // A limit of the earlier job says nothing about the changed one.
         case .outcome where session.resumes != part.resumes: part.isClosed = false
+        // The coordinator knows of this limit.
+        case .outcome where session.stop == .close && part.limit != nil: part.isClosed = true
         case .outcome(.limited(let limit)):
             (part.end, part.isClosed) = (PartEnd(state: .limited, reason: limit.rawValue), true)
         case .outcome(.stopped) where session.stop == nil:
@@ -346,6 +350,7 @@ actor OpenShard {
             return .absent(in: epoch, isHome: isHome)
         }
         parts[id, default: Part()].shouldClose = step == .close
+        parts[id]?.limit = poll.limit.flatMap(RunOutcome.Limit.init)
         align(id)
         if isHome, case .startRemainingSteps(let version) = step, let part = parts[id],
             observe(part).version == version

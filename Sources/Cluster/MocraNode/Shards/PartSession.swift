@@ -92,14 +92,15 @@ final class PartSession: Sendable {
         Task { if await !taken.value { stop(.pause) } }
     }
 
-    func stop(_ reason: Stop) {
+    /// - Parameter limit: Lets the engine end its pass as one that has reached this limit.
+    func stop(_ reason: Stop, at limit: RunOutcome.Limit? = nil) {
         let engine = state.withLock { state -> Engine? in
             guard state.stop.map({ $0 < reason }) ?? true else { return nil }
             state.stop = reason
             return state.engine
         }
         switch reason {
-        case .pause, .close: engine?.stop()
+        case .pause, .close: engine?.stop(at: limit)
         case .cancel: engine?.cancel()
         case .cancelRun: engine?.cancelPermanently()
         }
@@ -146,6 +147,7 @@ final class PartSession: Sendable {
             options.sharedHosts = hosts
             options.task = nil
             options.history.lostUntilMs = lostUntilMs
+            options.history.commandVersion = Int(context.client.replica.read(\.commandVersion))
             options.standing?.isCancelling = { [replica = context.client.replica, id = record.id] in
                 replica.read { $0.runs[id]?.isCancelling == true }
             }

@@ -11,8 +11,10 @@ struct ShardPoll: Codable, Sendable {
     var sweep: SweepOrder?
     /// False if the parts' totals are not needed. Earlier versions always want them.
     var wantsTotals: Bool?
-    /// True if every shard must start the run, because it has rows to import.
+    /// True if every shard must start the run, because it has rows to import, or a history.
     var isInEveryShard: Bool?
+    /// The `RunOutcome.Limit` at which a run that tracks changes closes.
+    var limit: String?
     /// The polls of several runs, in place of this one. The response is a list of `ShardBatchReport`s.
     var batch: [ShardPoll]?
 

@@ -18,6 +18,7 @@ struct ShardedRun {
     private var record: RunRecord
     private var termination: RunTerminationMachine
     private var sweep: ShardSweep
+    private let tracksChanges: Bool
     /// The latest of each shard.
     private var totals: [PartTotals?]
     private var deadLetterCounts: [Int?]
@@ -59,7 +60,8 @@ struct ShardedRun {
         self.record = record
         termination = RunTerminationMachine(home: ShardMap.home(ofRun: run.id, count: context.count))
         let modules = context.manager.setup.modules.filter { [record] in record.modules.contains($0.name) }
-        sweep = ShardSweep(tracksChanges: modules.contains(where: \.traits.tracksChanges))
+        tracksChanges = record.hasHistory || modules.contains(where: \.traits.tracksChanges)
+        sweep = ShardSweep(tracksChanges: tracksChanges)
         totals = Array(repeating: nil, count: context.count)
         deadLetterCounts = Array(repeating: nil, count: context.count)
         warnings = ShardedRunWarnings(record.figures.warnings ?? [])
@@ -182,7 +184,8 @@ struct ShardedRun {
         let poll = ShardPoll(
             run: id, step: step, budget: budget, sweep: end == nil ? sweep.order : nil,
             wantsTotals: wantsTotals,
-            isInEveryShard: record.job?.movedCrawl == nil ? nil : true)
+            isInEveryShard: tracksChanges || record.job?.movedCrawl != nil ? true : nil,
+            limit: tracksChanges && end?.state == .limited ? end?.reason : nil)
         guard let reports = await context.poller.poll(poll, afterMs: waitMs), reports.count == context.count
         else { return false }
         let (run, paused) = context.client.replica.read { ($0.runs[id], $0.paused) }

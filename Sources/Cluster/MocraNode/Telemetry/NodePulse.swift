@@ -123,6 +123,8 @@ final class NodePulse: Sendable {
 
     /// Whether this member is still copying the lists of the cluster's jobs.
     let isCopyingLists: Atomic<Bool> = Atomic(false)
+    /// How often a job's scheduled pass could not start.
+    let missedPasses: Atomic<Int> = Atomic(0)
     private let state = Mutex(State())
     private let log: Logger
     private let pool: LoopPool

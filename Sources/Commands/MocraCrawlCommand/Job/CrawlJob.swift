@@ -13,6 +13,12 @@ struct CrawlJob: Equatable {
     /// The character encoding of those lists.
     var encoding: String?
     var maxTime: String?
+    /// The schedule of its passes.
+    var every: String?
+    var timeZone: String?
+    /// This and the next hold for one pass.
+    var confirmsRemovals: Bool = false
+    var adoptsRows: Bool = false
     /// The upload with the state of a stopped crawl that the job continues.
     var movedCrawl: String?
 
@@ -68,7 +74,9 @@ extension CrawlPlan {
         bareStarts.orEmpty = earlier.bareStarts.orEmpty.adding(bareStarts.orEmpty)
         namedStarts.orEmpty = Array(
             earlier.namedStarts.orEmpty.adding(namedStarts.orEmpty).prefix(Self.namedStartsMax))
-        tracksSeedEntries = earlier.tracksSeedEntries
+        if earlier.changes != nil || earlier.hasHistory == true {
+            tracksSeedEntries = earlier.tracksSeedEntries
+        }
         seedFiles = earlier.seedFiles
         listColumns = earlier.listColumns
         continuesArchives = earlier.continuesArchives

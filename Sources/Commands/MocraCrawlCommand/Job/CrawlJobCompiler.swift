@@ -77,7 +77,8 @@ package struct CrawlJobCompiler: JobCompiler {
     package func redactedFile(of job: StoredJob) throws -> String {
         let stored = try Stored(job)
         var shown = CrawlJob(
-            plan: stored.plan, urls: stored.plan.starts.map(Redaction.text), maxTime: stored.maxTime)
+            plan: stored.plan, urls: stored.plan.starts.map(Redaction.text), maxTime: stored.maxTime,
+            every: job.series?.every, timeZone: job.series?.timeZone)
         shown.from = (stored.plan.seedFiles ?? []).map { HumanText.count($0.count, "seed") }
         shown.plan.header = shown.plan.header.map { "\(JobOption.headerName($0)): \(Redaction.mask)" }
         if let cookies = shown.plan.cookies {
@@ -100,7 +101,7 @@ package struct CrawlJobCompiler: JobCompiler {
     package func register(_ job: StoredJob, in place: JobPlace, with engine: Engine) throws {
         let plan = try place.resolving(try Stored(job).plan)
         let files = try (plan.seedFiles ?? []).map { try SeedFile($0, directory: place.lists) }
-        let ranks = try job.files.contains(Self.ranksName) ? Self.readRanks(in: place) : nil
+        let ranks = try Self.ranksFile(of: job).map { try Self.readRanks($0, in: place) }
         let movedRanks = try engine.useMovedCrawl(of: job, in: place)
         // The user got these warnings with the job's receipt.
         _ = try Terminal.collecting {
@@ -112,8 +113,10 @@ package struct CrawlJobCompiler: JobCompiler {
         }
     }
 
-    private static func readRanks(in place: JobPlace) throws -> DomainRanks {
-        let path = "\(place.lists)/\(ranksName)"
+    static func ranksFile(of job: StoredJob) -> String? { job.files.first { $0.hasPrefix(ranksName) } }
+
+    private static func readRanks(_ name: String, in place: JobPlace) throws -> DomainRanks {
+        let path = "\(place.lists)/\(name)"
         do {
             return try DomainRanks(encoded: try SmallFile.read(path, bytesMax: ranksBytesMax))
         } catch let error as FileDescriptor.Failure {
@@ -125,6 +128,9 @@ package struct CrawlJobCompiler: JobCompiler {
 
     private static func checkOptions(of job: inout CrawlJob, in place: JobPlace) throws(JobRefusal) {
         try job.checkRunsOnNode()
+        if job.isSeries, place.commandVersion < JobPlace.recrawlVersion {
+            throw upgrade(to: JobPlace.recrawlVersion, for: job.plan.changes == nil ? "--every" : "--changes")
+        }
         for option in job.options where place.state == nil {
             guard let reason = option.shardRefusal else { continue }
             guard job.movedCrawl != nil else {
@@ -179,8 +185,10 @@ package struct CrawlJobCompiler: JobCompiler {
         if job.movedCrawl == nil { try check(job, in: place) }
         try StoreDirectory(place.lists).make()
         var files = try job.plan.openSeedFiles(adding: &list, in: place.lists).map(\.record.fileName)
+        var bringsHistory = false
         if let source = job.movedCrawl {
-            files = try job.takeMovedCrawl(from: try sources.upload(source, flag: "moved_crawl"), in: place)
+            (files, bringsHistory) = try job.takeMovedCrawl(
+                from: try sources.upload(source, flag: "moved_crawl"), in: place)
             // Only now does the job know its list's columns.
             try check(job, in: place)
         }
@@ -190,9 +198,12 @@ package struct CrawlJobCompiler: JobCompiler {
             files.append(Self.ranksName)
         }
         try Self.copyLists(of: &job.plan, sources)
-        return StoredJob(
+        var stored = StoredJob(
             plan: try Stored(job).encoded(), files: files + job.plan.watchedPaths,
             domains: ModuleTraits.domains(of: job.plan.starts))
+        stored.series = try job.series(in: place.lists)
+        stored.series?.bringsHistory = bringsHistory
+        return stored
     }
 
     /// Changes a job as a resume changes a crawl, and copies its new lists. Its outputs stay.
@@ -215,12 +226,20 @@ package struct CrawlJobCompiler: JobCompiler {
             inMemoryCountMax: Self.storedSeedsMax)
         changes.plan.takeSeeds(of: list)
         try changes.plan.checkResumingList(before.plan)
-        try check(changes.merged(over: CrawlJob(plan: before.plan)), in: place)
+        let base = CrawlJob(
+            plan: before.plan, every: earlier.series?.every, timeZone: earlier.series?.timeZone)
+        try check(changes.merged(over: base), in: place)
+        _ = try changes.merged(over: base).series(after: earlier.series, seedDigest: nil)
         try StoreDirectory(place.lists).make()
         // Other members have copies under the earlier names.
-        try Self.copyLists(of: &changes.plan, sources, suffix: "-\(UInt32.random(in: 0 ... .max))")
+        let suffix = "-\(UInt32.random(in: 0 ... .max))"
+        try Self.copyLists(of: &changes.plan, sources, suffix: suffix)
+        let rest: [SeedFile.Record] = try list.copyRest(to: place.lists).map { [$0.record] } ?? []
+        let seedDigest: String? =
+            earlier.series == nil || requested.from.isEmpty
+            ? nil : try before.plan.seedDigest(of: changes.plan.starts, rest, in: place.lists)
         let seedFiles = try JobSeedFiles(directory: place.lists)
-            .adding(&list, of: &changes.plan, to: before.plan)
+            .adding(list, rest, of: &changes.plan, to: before.plan)
         changes.plan.unreadableSeeds = list.unreadable
         if place.keepsPatterns, !changes.plan.exclude.words.isEmpty {
             // They may also have come from a `--set`, which the flag overrides.
@@ -228,13 +247,14 @@ package struct CrawlJobCompiler: JobCompiler {
             let node = Set(place.configuration.frontier.exclude).subtracting(before.plan.exclude.words)
             changes.plan.exclude.words = all.filter { !node.contains($0) }.adding(changes.plan.exclude.words)
         }
-        var job = changes.merged(over: CrawlJob(plan: before.plan))
-        if place.keepsTimeLimit { job.maxTime = job.maxTime ?? before.maxTime }
+        var job = changes.merged(over: base)
+        // A schedule's time limit is that of each pass.
+        if place.keepsTimeLimit || job.every != nil { job.maxTime = job.maxTime ?? before.maxTime }
         job.plan.seedFiles = seedFiles.isEmpty ? nil : seedFiles
         for loss in job.losses(since: CrawlJob(plan: before.plan, maxTime: before.maxTime)) {
             Terminal.printError(loss)
         }
-        if list.takeRanks() != nil { Terminal.printError("warning: the list's ranks are ignored") }
+
         if let wider = job.plan.wider(
             than: before.plan, configuration: { Self.configuration(of: $0, in: place) })
         {
@@ -249,7 +269,21 @@ package struct CrawlJobCompiler: JobCompiler {
             .adding(seedNames + changes.plan.watchedPaths)
         let hasSeeds = !requested.urls.isEmpty || !requested.from.isEmpty || requested.plan.sitemap
         if hasSeeds { changed.seedRevision = (earlier.seedRevision ?? 0) + 1 }
+        changed.series = try job.series(after: earlier.series, seedDigest: seedDigest)
+        if let ranks = list.takeRanks() {
+            try Self.replaceRanks(of: &changed, with: ranks, suffix, in: place)
+        }
         return changed
+    }
+
+    private static func replaceRanks(
+        of job: inout StoredJob, with ranks: DomainRanks, _ suffix: String, in place: JobPlace
+    ) throws {
+        guard place.commandVersion >= JobPlace.recrawlVersion else {
+            throw upgrade(to: JobPlace.recrawlVersion, for: "a change of ranks")
+        }
+        try DurableFile.save("\(place.lists)/\(ranksName)\(suffix)", ranks.encoded)
+        job.files = job.files.filter { !$0.hasPrefix(ranksName) } + [ranksName + suffix]
     }
 
     /// Replaces the plan's block lists and pattern files with their copies in the job's directory.
@@ -267,6 +301,7 @@ package struct CrawlJobCompiler: JobCompiler {
         var resolved = job
         resolved.plan = try place.resolving(job.plan)
         try resolved.plan.checkList()
+        try resolved.checkSeries()
         let outputs = try CrawlOutputs(resolved.plan, in: place)
         try CrawlCommand.checkModules(resolved.plan)
         let configuration = JobPolicy.apply(job.plan, to: place.configuration).configuration

@@ -12,7 +12,7 @@ package final class CrawlMove {
         "output", "fields", "rotate", "rotate-time", "output-secret", "output-array", "warc-bodies",
     ]
     /// Without these, the run would be another crawl.
-    private static let essentialOptions: Set<String> = ["module", "check-links", "changes", "revisit"]
+    private static let essentialOptions: Set<String> = ["module", "check-links"]
 
     /// The file to upload. It is deleted with this object.
     package let exportPath: String

@@ -22,7 +22,10 @@ extension CrawlJobCompiler {
             rest.includeLists = old.plan.includeLists
             rest.excludeLists = old.plan.excludeLists
         }
-        return rest == old.plan && new.maxTime == old.maxTime
+        var series = job.series
+        series?.seedDigests = earlier.series?.seedDigests ?? []
+        return rest == old.plan && new.maxTime == old.maxTime && series == earlier.series
+            && Self.ranksFile(of: job) == Self.ranksFile(of: earlier)
     }
 
     package func additions(

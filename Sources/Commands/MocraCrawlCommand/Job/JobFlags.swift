@@ -24,7 +24,10 @@ struct JobFlags: ParsableArguments {
     var keyFile: String?
     @Option(help: ArgumentHelp("With --submit, the account that the run belongs to.", valueName: "name"))
     var account: String?
-    @Option(help: ArgumentHelp("With --submit, the name under which the run is listed.", valueName: "text"))
+    @Option(
+        help: ArgumentHelp(
+            "With --submit, the name under which the run is listed, and to which a job's history belongs.",
+            valueName: "text"))
     var name: String?
     @Flag(help: "With --submit, print the run's id and exit, instead of following it.")
     var detach: Bool = false
@@ -143,6 +146,10 @@ extension CrawlCommand {
         command.seeds.list = seeds.list || job.plan.isList == true
         command.seeds.sitemap = seeds.sitemap || job.plan.sitemap
         command.scope.maxTime = scope.maxTime ?? job.maxTime
+        command.schedule.every = schedule.every ?? job.every
+        command.schedule.timeZone = schedule.timeZone ?? job.timeZone
+        if job.confirmsRemovals { command.changeOptions.confirmRemovals = true }
+        if job.adoptsRows { command.changeOptions.adoptRows = true }
         if items.output.isEmpty { command.items.output = job.plan.namedOutputs }
         return command
     }
@@ -190,6 +197,10 @@ extension CrawlCommand {
         }
         guard storage.resume == nil || jobOptions.attach == nil else {
             throw ExitError(ExitError.wrongUse, "--resume starts a new run on the node: omit it, or --attach")
+        }
+        // The node refuses this too, but only after the lists have been uploaded.
+        guard !job.isSeries || jobOptions.attach != nil || jobOptions.name != nil else {
+            throw ExitError(ExitError.wrongUse, "a job with --changes, --revisit or --every needs a --name")
         }
         job.plan.printNotesAboutUploads()
         let move = try storage.resume.map {

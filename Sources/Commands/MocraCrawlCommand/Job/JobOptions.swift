@@ -9,8 +9,7 @@ extension JobOption {
     private static let code: String = "a job carries no module or code: declare it in the node's file"
     private static let file: String = "it names a file of this machine: set it in the node's file"
     private static let machine: String = "the node's own settings decide it"
-    private static let history: String =
-        "a job has no history of earlier passes: declare a module with changes in the node's file"
+
     private static let nodeState: String = "the node keeps the run's state"
 
     private static let seeds: [JobOption] = [
@@ -96,7 +95,7 @@ extension JobOption {
             "output-array", .flag(\.plan.outputArray.isOn),
             notOnNode: "parts in S3 are JSON Lines, and a node's sinks have their own settings"),
         JobOption("allow-empty", sets: "crawler.allow_empty") { $0.items.allowEmpty },
-        JobOption("upsert", .flag(\.plan.upsert.isOn), notOnNode: history),
+        JobOption("upsert", .flag(\.plan.upsert.isOn), notOnNode: "set upsert = true in the node's sink"),
     ]
 
     private static let content: [JobOption] = [
@@ -191,16 +190,15 @@ extension JobOption {
     ]
 
     private static let changes: [JobOption] = [
-        JobOption("revisit", .text(\.plan.changes.part.revisit), notOnNode: history, notWith: ["list"]),
-        JobOption("write-unchanged", .flag(\.plan.changes.part.writesUnchanged), notOnNode: history),
-        JobOption(
-            "ignore-selector", .texts(\.plan.changes.part.ignoredSelectors.orEmpty), notOnNode: history),
-        JobOption("ignore-pattern", .texts(\.plan.changes.part.ignoredPatterns.orEmpty), notOnNode: history),
-        JobOption("changes", .flag(\.plan.changes.isPresent), notOnNode: history),
-        JobOption("confirm-removals", notOnNode: history) { $0.changeOptions.confirmRemovals },
-        JobOption("adopt-rows", notOnNode: history) { $0.changeOptions.adoptRows },
-        JobOption("every", notOnNode: "a node schedules only its modules") { $0.schedule.every != nil },
-        JobOption("time-zone", notOnNode: "it needs --every") { $0.schedule.timeZone != nil },
+        JobOption("revisit", .text(\.plan.changes.part.revisit), notWith: ["list"]),
+        JobOption("write-unchanged", .flag(\.plan.changes.part.writesUnchanged)),
+        JobOption("ignore-selector", .texts(\.plan.changes.part.ignoredSelectors.orEmpty)),
+        JobOption("ignore-pattern", .texts(\.plan.changes.part.ignoredPatterns.orEmpty)),
+        JobOption("changes", .flag(\.plan.changes.isPresent)),
+        JobOption("confirm-removals", .flag(\.confirmsRemovals), .once),
+        JobOption("adopt-rows", .flag(\.adoptsRows), .once),
+        JobOption("every", .text(\.every), .once),
+        JobOption("time-zone", .text(\.timeZone), .once),
     ]
 
     private static let process: [JobOption] = [

@@ -12,10 +12,14 @@ struct JobSeedFiles {
     let directory: String
 
     /// Returns all of the job's files. The seeds that it has put into one leave `changes`.
-    func adding(_ list: inout StartList, of changes: inout CrawlPlan, to earlier: CrawlPlan) throws
+    ///
+    /// - Parameter rest: The copies of the large lists in `list`.
+    func adding(
+        _ list: StartList, _ rest: [SeedFile.Record], of changes: inout CrawlPlan, to earlier: CrawlPlan
+    ) throws
         -> [SeedFile.Record]
     {
-        var added = try list.copyRest(to: directory).map { [$0.record] } ?? []
+        var added = rest
         let starts = earlier.starts.adding(changes.starts)
         if starts.count > earlier.starts.count,
             starts.count > Self.inlineMax.count || starts.joined().utf8.count > Self.inlineMax.bytes

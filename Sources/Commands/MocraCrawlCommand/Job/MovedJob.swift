@@ -5,7 +5,9 @@ internal import MocraEngine
 extension CrawlJob {
     /// Checks the job's uploaded crawl, and gives the job that crawl's seed lists. Returns the names of the
     /// files that it has put in `place.lists`.
-    mutating func takeMovedCrawl(from upload: String, in place: JobPlace) throws -> [String] {
+    mutating func takeMovedCrawl(from upload: String, in place: JobPlace) throws -> (
+        files: [String], hasHistory: Bool
+    ) {
         guard from.isEmpty else { throw JobRefusal("moved_crawl: the crawl brings its own lists: omit from") }
         let path = "\(place.lists)/\(MovedCrawl.fileName)"
         do throws(StoreError) {
@@ -21,7 +23,7 @@ extension CrawlJob {
                     "warning: overrides with a shorter delay or a larger budget than the node's do not apply"
                         + " (\(crawl.refusedOverrides.count)), such as that of \(name)")
             }
-            return files.map(\.record.fileName) + [MovedCrawl.fileName]
+            return (files.map(\.record.fileName) + [MovedCrawl.fileName], try JobHistory.check(crawl))
         } catch {
             guard case .foreign(_, let reason) = error else { throw error }
             throw JobRefusal("moved_crawl: \(reason)")
@@ -48,7 +50,8 @@ extension Engine {
     /// Makes the run begin with the crawl that its job has brought, if any. Returns that crawl's ranks.
     func useMovedCrawl(of job: StoredJob, in place: JobPlace) throws -> DomainRanks? {
         guard let name = job.movedCrawl else { return nil }
-        let crawl = try MovedCrawl(path: "\(place.lists)/\(name)", policy: place.configuration)
+        var crawl = try MovedCrawl(path: "\(place.lists)/\(name)", policy: place.configuration)
+        if job.hasImported == true { crawl.dropRows() }
         try use(crawl)
         return try crawl.ranks()
     }

@@ -43,7 +43,8 @@ extension CrawlCommand {
         spiderOptions.apply(to: &plan)
         return CrawlJob(
             plan: plan, urls: urls, from: seeds.from, urlColumn: seeds.urlColumn, encoding: seeds.encoding,
-            maxTime: scope.maxTime)
+            maxTime: scope.maxTime, every: schedule.every, timeZone: schedule.timeZone,
+            confirmsRemovals: changeOptions.confirmRemovals, adoptsRows: changeOptions.adoptRows)
     }
 
     /// The plan of that job on this machine, with the first seeds of its lists.

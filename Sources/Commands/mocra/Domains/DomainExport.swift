@@ -18,28 +18,27 @@ struct DomainExport: AsyncParsableCommand {
             "Rank by weight, pages, queued or deferred. A crawl without weights is ranked by pages.",
             valueName: "column"))
     var sort: String = "weight"
-    @OptionGroup var crawl: KeptCrawl
+    @Option(name: .customLong("run"), help: DomainsCommand.runHelp)
+    var runID: String?
+    @OptionGroup var crawl: SteeredCrawl
 
     func run() async throws {
-        let order = try DomainOrder(option: sort)
-        try await crawl.open { stored in
-            var bytes = Array("rank,domain,weight,pages,queued,deferred\n".utf8)
-            var failure: (any Error)?
-            try stored.domains.forEach(by: order) { rank, each in
-                let weight = each.weight.map { "\($0)" } ?? ""
-                let counts = "\(each.pages),\(each.queued),\(each.deferred)"
-                bytes += "\(rank),\(Self.cell(each.domain)),\(weight),\(counts)\n".utf8
-                guard bytes.count >= Self.bufferBytes else { return true }
-                do {
-                    try StandardOutput.write(exchange(&bytes, with: []))
-                } catch {
-                    failure = error
-                }
-                return failure == nil
+        var bytes = Array("rank,domain,weight,pages,queued,deferred\n".utf8)
+        var failure: (any Error)?
+        try await crawl.forEachDomain(run: runID, by: try DomainOrder(option: sort)) { rank, each in
+            let weight = each.weight.map { "\($0)" } ?? ""
+            let counts = "\(each.pages),\(each.queued),\(each.deferred)"
+            bytes += "\(rank),\(Self.cell(each.domain)),\(weight),\(counts)\n".utf8
+            guard bytes.count >= Self.bufferBytes else { return true }
+            do {
+                try StandardOutput.write(exchange(&bytes, with: []))
+            } catch {
+                failure = error
             }
-            if let failure { throw failure }
-            try StandardOutput.write(bytes)
+            return failure == nil
         }
+        if let failure { throw failure }
+        try StandardOutput.write(bytes)
     }
 
     /// The URL Standard allows commas and quotes in a host.

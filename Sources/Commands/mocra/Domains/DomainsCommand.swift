@@ -22,12 +22,12 @@ struct DomainsCommand: ParsableCommand {
         ],
         defaultSubcommand: List.self)
 
-    private static let runHelp: ArgumentHelp = ArgumentHelp(
+    static let runHelp: ArgumentHelp = ArgumentHelp(
         "The run of a node (default: its only active run, or its newest).", valueName: "id")
     private static let hostHelp: ArgumentHelp = "Only this host, without its subdomains."
 
     /// The override's name for an argument. A URL stands for its host.
-    private static func name(_ text: String, isHost: Bool = false) throws -> String {
+    static func name(_ text: String, isHost: Bool = false) throws -> String {
         let host = text.contains("://") ? URLComponents(string: text)?.host ?? text : text
         guard let name = HostOrder.name(isHost || host.hasPrefix("*.") ? host : "*." + host) else {
             throw ExitError(
@@ -84,6 +84,7 @@ struct DomainsCommand: ParsableCommand {
             for (name, order) in (listing.overrides ?? [:]).sorted(by: { $0.key < $1.key }) {
                 let parts: [String?] = [
                     order.droppedFor.map { "blocked (\($0))" },
+                    order.removesSince.map { _ in "items removed" },
                     order.blockedUntil.map { "paused until \($0)" },
                     order.maxPages.map { "budget \(HumanText.count($0))" },
                     order.delayMs.map { "delay \($0) ms" },
@@ -115,12 +116,22 @@ struct DomainsCommand: ParsableCommand {
         var host: Bool = false
         @Option(help: ArgumentHelp("A note that the listing shows.", valueName: "text"))
         var reason: String = "no reason was given"
+        @Flag(help: "Also write a removed row for each of their items, in the crawls that have --changes.")
+        var remove: Bool = false
         @OptionGroup var crawl: SteeredCrawl
 
         func run() async throws {
             let names = try domains.map { try name($0, isHost: host) }
-            try await crawl.apply(.block(reason: reason), to: names)
+            try await crawl.apply(.block(reason: reason, removes: remove), to: names)
             Terminal.printError("mocra: blocked \(names.joined(separator: ", "))")
+            guard remove else { return }
+            guard try !crawl.lacksHistory else {
+                throw ExitError(
+                    ExitError.failed,
+                    "no item is removed, since the crawl has no --changes: delete the rows yourself")
+            }
+            Terminal.printError(
+                "mocra: a running pass writes the removed rows now, and otherwise the next one does")
         }
     }
 

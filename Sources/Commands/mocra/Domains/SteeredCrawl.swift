@@ -10,6 +10,7 @@ struct SteeredCrawl: ParsableArguments {
             var delayMs: Int?
             var blockedUntil: String?
             var droppedFor: String?
+            var removesSince: String?
             var maxPages: Int?
         }
 
@@ -19,7 +20,7 @@ struct SteeredCrawl: ParsableArguments {
 
     /// A change of one override.
     enum Change {
-        case block(reason: String)
+        case block(reason: String, removes: Bool)
         case budget(pages: Int)
         case delay(ms: Int)
         case unset(HostOrder.Field)
@@ -53,7 +54,9 @@ struct SteeredCrawl: ParsableArguments {
         return Listing(
             domains: domains,
             overrides: orders.mapValues {
-                .init(delayMs: $0.delayMs, droppedFor: $0.droppedFor, maxPages: $0.maxPages)
+                .init(
+                    delayMs: $0.delayMs, droppedFor: $0.droppedFor, removesSince: $0.removesSince,
+                    maxPages: $0.maxPages)
             })
     }
 
@@ -85,6 +88,30 @@ struct SteeredCrawl: ParsableArguments {
             }
             parameters["cursor"] = page.next
         } while parameters["cursor"] != nil
+    }
+
+    /// Visits all domains from the highest value down, until `visit` returns false. A node's are sorted here,
+    /// in memory.
+    func forEachDomain(run: String?, by order: DomainOrder, _ visit: (_ rank: Int, DomainSummary) -> Bool)
+        async throws
+    {
+        guard isNode else {
+            try refuse(run)
+            return try await crawl.open { try $0.domains.forEach(by: order, visit) }
+        }
+        var all: [DomainSummary] = []
+        try await node.forEachPage(of: "/runs/\(try await id(run))/export/domains", [:]) { page in
+            all += try JSONDecoder().decode(Listing.self, from: Data(page.bytes)).domains
+        }
+        try order.rank(all, visit)
+    }
+
+    /// Whether this is a local crawl that has no history, and so knows no items.
+    var lacksHistory: Bool {
+        get throws {
+            guard !isNode, let path = try? StatePath.find(crawl.state) else { return false }
+            return try CrawlState.plan(in: path)?.keepsHistory == false
+        }
     }
 
     /// Goes by the public suffix list of `state`, or else by the installed one.
@@ -126,7 +153,7 @@ struct SteeredCrawl: ParsableArguments {
             for name in names {
                 var order = orders[name] ?? HostOrder()
                 switch change {
-                case .block(let reason): order.droppedFor = reason
+                case .block(let reason, let removes): order.block(for: reason, removes: removes)
                 case .budget(let pages): order.maxPages = pages
                 case .delay(let ms): order.delayMs = ms
                 case .unset(.block) where order.droppedFor == nil: throw Self.notBlocked(name)
@@ -138,11 +165,12 @@ struct SteeredCrawl: ParsableArguments {
     }
 
     private func send(_ change: Change, for name: String) async throws {
-        let path = "/frontier/" + Self.escaped(name)
+        let path = "/frontier/" + NodeAddress.escaped(name)
         let body: [String: Any]
         switch change {
-        case .block(let reason):
-            _ = try await node.ask(path + "?reason=" + Self.escaped(reason), method: "DELETE")
+        case .block(let reason, let removes):
+            let query = "?reason=" + NodeAddress.escaped(reason) + (removes ? "&remove=true" : "")
+            _ = try await node.ask(path + query, method: "DELETE")
             return
         case .budget(let pages): body = ["max_pages": pages]
         case .delay(let ms): body = ["delay_ms": ms]
@@ -170,7 +198,7 @@ struct SteeredCrawl: ParsableArguments {
 
     /// The given run, or else the node's only running one, or else its newest.
     private func id(_ run: String?) async throws -> String {
-        if let run { return Self.escaped(run) }
+        if let run { return NodeAddress.escaped(run) }
         let running = try await node.ask("/runs?state=running&limit=2")["runs"].list
         guard running.count < 2 else {
             throw ExitError(
@@ -184,15 +212,11 @@ struct SteeredCrawl: ParsableArguments {
     }
 
     private func get<Value: Decodable>(_ path: String, _ parameters: [String: String]) async throws -> Value {
-        let query = parameters.map { "\($0)=\(Self.escaped($1))" }.joined(separator: "&")
+
         let decoder = JSONDecoder()
         decoder.keyDecodingStrategy = .convertFromSnakeCase
         return try decoder.decode(
-            Value.self, from: Data(try await node.ask("\(path)?\(query)", isSlow: true).bytes))
-    }
-
-    private static func escaped(_ text: String) -> String {
-        let plain = CharacterSet(charactersIn: "abcdefghijklmnopqrstuvwxyz0123456789-._*")
-        return text.addingPercentEncoding(withAllowedCharacters: plain) ?? ""
+            Value.self, from: Data(try await node.ask(NodeAddress.path(path, parameters), isSlow: true).bytes)
+        )
     }
 }

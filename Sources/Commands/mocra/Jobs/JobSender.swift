@@ -24,7 +24,8 @@ struct JobSender {
         let id = if let run = submission.run { try await resume(run) } else { try await submit() }
         guard !submission.onlyChanges else { return try await reportChange(of: id) }
         guard !submission.isDetached else { return print(id) }
-        try await RunFollower(id, address, submission).follow()
+        var next: String? = id
+        while let pass = next { next = try await RunFollower(pass, address, submission).follow() }
     }
 
     private func submit() async throws -> String {
@@ -44,7 +45,7 @@ struct JobSender {
 
     /// Changes a run by the job's options. Without any, the run stays as it is.
     private func resume(_ run: String) async throws -> String {
-        let id = try await address.runID(of: run)
+        let id = try await address.latestRunID(of: run)
         guard submission.hasOptions else { return id }
         let uploads = try await uploadLists(to: "/jobs/\(id)/uploads")
         let path = "/jobs/\(id)/" + (submission.onlyChanges ? "change" : "resume")
@@ -53,7 +54,8 @@ struct JobSender {
     }
 
     private func reportChange(of id: String) async throws {
-        let isOver = !["queued", "running"].contains(try await address.ask("/runs/\(id)")["state"].text)
+        let run = try await address.ask("/runs/\(id)")
+        let isOver = !["queued", "running"].contains(run["state"].text) && run["is_scheduled"].count == 0
         Terminal.printError(
             "mocra: run \(id) has taken the seeds"
                 + (isOver ? "; to crawl them, run: mocra runs \(id) --resume" : ""))

@@ -26,18 +26,23 @@ struct RunFollower {
             + (submission.keyFile.map { " --key-file \($0)" } ?? "") + " --attach \(id)"
     }
 
-    func follow() async throws {
+    /// Returns the next pass, if the run's job has a schedule.
+    func follow() async throws -> String? {
         let signals = Signals { [id, attachCommand] _ in
             Terminal.printError("\ndetached: run \(id) continues on the node")
             Terminal.printError("follow it with: \(attachCommand)\nstop it with: mocra runs \(id) --stop")
             _exit(ExitError.interrupted)
         }
         defer { withExtendedLifetime(signals) {} }
-        let record = try await waitForEnd()
-        guard record.state != .failed, let summary = record.summary else {
-            throw ExitError(ExitError.failed, "run \(id) failed: \(HumanText.printable(record.reason ?? ""))")
+        let (record, isScheduled) = try await waitForEnd()
+        let summary: RunSummary? = record.state == .failed ? nil : record.summary
+        let failure = "run \(id) failed: \(HumanText.printable(record.reason ?? ""))"
+        if let summary { submission.report(summary) }
+        if isScheduled {
+            if summary == nil { Terminal.printError("mocra: \(failure)") }
+            return try await waitForNextPass()
         }
-        submission.report(summary)
+        guard let summary else { throw ExitError(ExitError.failed, failure) }
         if !submission.isQuiet, !summary.hasOnlyWasteLeft, case .limited(let limit) = summary.outcome {
             let more =
                 switch limit {
@@ -52,17 +57,42 @@ struct RunFollower {
         }
         let code = summary.exitCode(summary.exitCode, isStrict: submission.isStrict)
         if code != ExitError.done { throw ExitError(code) }
+        return nil
     }
 
-    private func waitForEnd() async throws -> RunRecord {
+    private func waitForNextPass() async throws -> String {
+        var told: String?
+        while true {
+            let latest = try await read("/jobs/\(id)/latest")
+            if let run = latest["run_id"].text, run != id { return run }
+            guard let time = latest["next_pass_at"].text else {
+                throw ExitError(ExitError.interrupted, "the job's schedule has stopped")
+            }
+            if exchange(&told, with: time) != time, !submission.isQuiet {
+                Terminal.printError("mocra: the next pass is at \(time)")
+            }
+            try await Task.sleep(for: .milliseconds(500))
+        }
+    }
+
+    private func waitForEnd() async throws -> (RunRecord, isScheduled: Bool) {
+        let decoder = JSONDecoder()
+        decoder.keyDecodingStrategy = .convertFromSnakeCase
         let startedAt = LoopInstant.now()
         var shownAt = startedAt
         var previous: RunProgress?
         var told: Set<String> = []
         defer { if isLive { Terminal.clearLive() } }
         while true {
-            let (record, answer) = try await read()
-            if record.state.isOver { return record }
+            let answer = try await read("/runs/\(id)")
+            let record = try decoder.decode(RunRecord.self, from: Data(answer.bytes))
+            if record.state.isOver {
+                // A schedule may have started the next pass already.
+                let isPass = answer["pass"].isObject
+                return (
+                    record, try await isPass ? read("/jobs/\(id)/latest")["is_scheduled"].count > 0 : false
+                )
+            }
             // A new run waits for a moment in any case.
             let elapsedMs = startedAt.milliseconds(to: .now())
             let waits = elapsedMs < Self.lineMs ? [] : ["paused", "waits_for", "reason"]
@@ -91,19 +121,14 @@ struct RunFollower {
 
     private var isLive: Bool { Terminal.isInteractive && !submission.isQuiet }
 
-    private func read() async throws -> (RunRecord, NodeAnswer) {
+    private func read(_ path: String) async throws -> NodeAnswer {
         let deadline = LoopInstant.now().advanced(byMs: Self.patienceMs)
         while true {
             var status: Int?
             do {
-                let response = try await address.answer("/runs/\(id)")
+                let response = try await address.answer(path)
                 status = response.status
-                if status == 200 {
-                    let decoder = JSONDecoder()
-                    decoder.keyDecodingStrategy = .convertFromSnakeCase
-                    let record = try decoder.decode(RunRecord.self, from: Data(response.bytes))
-                    return (record, NodeAnswer(bytes: response.bytes))
-                }
+                if status == 200 { return NodeAnswer(bytes: response.bytes) }
             } catch let error as ExitError where error.code == ExitError.failed {
                 guard .now() < deadline else {
                     throw ExitError(
@@ -112,7 +137,7 @@ struct RunFollower {
             }
             // Asks once more for the node's own message.
             if let status, status < 500 && status != 429 || deadline < .now() {
-                _ = try await address.ask("/runs/\(id)")
+                _ = try await address.ask(path)
             }
             try await Task.sleep(for: .seconds(1))
         }

@@ -41,10 +41,13 @@ package struct PhaseTimes: Sendable, Equatable {
     /// The total time of a phase in all fetches. Units: microseconds.
     package func sumUs(_ phase: Phase) -> Int { sumsUs[phase.rawValue] }
 
-    mutating func add(_ timing: DownloadTiming) {
+    mutating func addConnection(_ timing: DownloadTiming) {
         add(.dns, timing.dnsUs)
         add(.connect, timing.connectUs)
         add(.tls, timing.tlsUs)
+    }
+
+    mutating func addResponse(_ timing: DownloadTiming) {
         add(.firstByte, timing.firstByteUs)
         add(.total, timing.totalUs)
     }

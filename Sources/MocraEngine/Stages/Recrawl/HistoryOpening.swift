@@ -27,7 +27,9 @@ struct HistoryOpening {
         -> HistoryKeys
     {
         let root = (runStore.rows as? RunStore)?.host.ownKeyPrefix ?? []
-        return HistoryKeys(root: root, account: options.history.account, module: module.name)
+        let account: String = options.history.account
+        return options.history.name.map { JobHistory.keys(root: root, account: account, name: $0) }
+            ?? HistoryKeys(root: root, account: account, module: module.name)
     }
 
     /// The run's stored counts, by partition.
@@ -169,7 +171,8 @@ struct HistoryOpening {
             Redirects.isBoundToOrigin($0.name.lowercased()) ? $0.name : "\($0.name): \($0.value)"
         }
         let parts: [String] =
-            [options.history.account, module.name, "\(scope(of: module))"] + headers.sorted()
+            [options.history.account, options.history.name ?? module.name, "\(scope(of: module))"]
+            + headers.sorted()
         let crawl = Array(parts.joined(separator: "\0").utf8)
         return TableWriter(
             crawl: String(ContentHash(of: crawl.span).description.suffix(32)),

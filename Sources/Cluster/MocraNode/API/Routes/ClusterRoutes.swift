@@ -90,8 +90,12 @@ struct ClusterRoutes: RouteGroup {
                 try await $0.raft.addMember(address: try Self.address($1))
                 return .done
             },
-            clusterRoute(.delete, "/cluster/members/{id}", "Remove a member, by name or id.") {
-                try await $0.raft.removeMember(try Self.member($1.place["id"] ?? "", of: $0))
+            clusterRoute(
+                .delete, "/cluster/members/{id}",
+                "Remove a member, by name or id. A reachable one first hands its shards over."
+            ) {
+                try await MemberRemoval(node: node).remove(
+                    try Self.member($1.place["id"] ?? "", of: $0), from: $0)
                 return .done
             },
             clusterRoute(

@@ -75,14 +75,9 @@ struct DomainRoutes: RouteGroup {
 
     private func queue(_ call: APICall) async throws -> APIResponse {
         var query = QueueQuery()
-        guard let isDeferred = Bool(call.query["deferred"] ?? "false") else {
-            throw APIError(400, "deferred", "deferred: accepted: true or false")
-        }
-        (query.limit, query.isDeferred) = (try call.limit(), isDeferred)
-        if let text = call.query["domain"] {
-            query.domain = HostOrder.name("*." + text).map { String($0.dropFirst(2)) }
-            guard query.domain != nil else { throw APIError(404, "no_host", "domain: not a valid host name") }
-        }
+        query.isDeferred = try call.flag("deferred")
+        query.limit = try call.limit()
+        query.domain = try call.domain()
         if let cursor = call.query["cursor"], !query.resume(after: cursor) {
             throw APIError(404, "cursor", "cursor: accepted: the `next` value of the previous page")
         }

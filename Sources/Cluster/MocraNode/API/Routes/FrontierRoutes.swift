@@ -1,4 +1,5 @@
 import HTTPTypes
+import MocraCluster
 import MocraEngine
 import MocraFastPath
 
@@ -51,12 +52,14 @@ struct FrontierRoutes: RouteGroup {
         var delayMs: Int?
         var blockedUntil: String?
         var droppedFor: String?
+        var removesSince: String?
         var maxPages: Int?
 
         static let schema: APISchema = .object([
             .init("delay_ms", .integer(nil), isRequired: false),
             .init("blocked_until", .string, isRequired: false),
             .init("dropped_for", .string, isRequired: false),
+            .init("removes_since", .string, isRequired: false),
             .init("max_pages", .integer(nil), isRequired: false),
         ])
 
@@ -64,6 +67,7 @@ struct FrontierRoutes: RouteGroup {
             (delayMs, maxPages) = (order.delayMs, order.maxPages)
             blockedUntil = order.blockedUntilMs.map { WallClockInstant(milliseconds: $0).description }
             droppedFor = order.droppedFor
+            removesSince = order.removesSince
         }
     }
 
@@ -122,8 +126,13 @@ struct FrontierRoutes: RouteGroup {
                 method: .delete, pattern: "/frontier/{host}", access: .write, scope: .node,
                 text:
                     "Skip the queued and new URLs of a host or of `*.DOMAIN`, until a PATCH lifts the block.",
-                parameters: [.init("reason", .text(APIBody.textMax), "The reason to record.")],
-                others: [(404, "Invalid host name.")], answers: (200, Self.host), handle: drop),
+                parameters: [
+                    .init("reason", .text(APIBody.textMax), "The reason to record."),
+                    .init(
+                        "remove", .boolean, "Also write a removal for each of its items that a history has."),
+                ],
+                others: [(404, "Invalid host name."), (409, "The cluster is being upgraded.")],
+                answers: (200, Self.host), handle: drop),
             APIRoute(
                 method: .post, pattern: "/frontier/urls", access: .write, scope: .run,
                 text: "Add seed URLs to an active run.",
@@ -242,7 +251,16 @@ struct FrontierRoutes: RouteGroup {
             throw APIError(400, "reason", "reason: accepted: at most \(APIBody.textMax) characters")
         }
         var order = manager.orders.all[name] ?? HostOrder()
-        order.droppedFor = reason.isEmpty ? "no reason was given" : reason
+        let removes = try call.flag("remove")
+        if removes, let version = cluster?.control.client.replica.read(\.commandVersion),
+            version < CommandVersion.recrawls
+        {
+            throw NodeError.state(
+                "remove needs command version \(CommandVersion.recrawls) in the cluster:"
+                    + " finish upgrading its nodes"
+            )
+        }
+        order.block(for: reason.isEmpty ? "no reason was given" : reason, removes: removes)
         return try await take(order, for: name)
     }
 

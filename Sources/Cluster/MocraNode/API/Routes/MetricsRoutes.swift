@@ -2,6 +2,7 @@ import HTTPTypes
 import MocraCluster
 import MocraEngine
 import MocraFastPath
+import Synchronization
 
 /// Prometheus metrics, and the history behind the dashboard's charts.
 struct MetricsRoutes: RouteGroup {
@@ -74,13 +75,17 @@ struct MetricsRoutes: RouteGroup {
     private func metrics() async -> NodeMetrics {
         let (table, overflow) = (await manager.table, await manager.overflow)
         let runs = await node.runCounts(pulse.last)
+        var missed: [String: Int] = cluster?.schedules.missed ?? node.schedules?.missed ?? [:]
+        if manager.setup.configuration.jobs.isEnabled {
+            missed[NodeJob.moduleName] = pulse.missedPasses.load(ordering: .relaxed)
+        }
         return NodeMetrics(
             look: pulse.last, states: runs.states, failedRuns: runs.failures, paused: table.paused,
             deadLetters: runs.deadLetters,
             enforced: overflow.enforced.merging(["shed": table.shedCount], uniquingKeysWith: +),
             waitingRuns: table.waitingCount,
             accounts: runs.accounts.count,
-            breakers: table.breakers, missed: cluster?.schedules.missed ?? node.schedules?.missed ?? [:],
+            breakers: table.breakers, missed: missed,
             api: health.meter.reading,
             freeBytes: DiskGuard.freeBytes(of: manager.files.path), startedAt: node.startedAt,
             cluster: cluster?.report, tasks: await health.tasks?.figures(),

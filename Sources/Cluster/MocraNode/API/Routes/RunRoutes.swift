@@ -30,11 +30,12 @@ struct RunRoutes: RouteGroup {
             record.scrapeJob = nil
             record.job = nil
             writer.beginObject()
-            try record.writeMembers(to: &writer)
+            try record.writeMembers(to: &writer, marksNotes: true)
             if let paused { writer.field("paused", paused) }
             if let waitsFor { writer.field("waits_for", waitsFor) }
             if let forecast { writer.field("forecast", forecast) }
             if let name = self.record.name { writer.field("name", name) }
+            if self.record.isScheduled { writer.field("is_scheduled", true) }
             if let advice = record.figures.activity.flatMap({ Bottleneck(named: $0.bottleneck)?.nodeAdvice })
             {
                 writer.field("limit_advice", advice)
@@ -83,6 +84,7 @@ struct RunRoutes: RouteGroup {
         .init("code", .string), .init("subject", .string),
         .init("severity", .choice(["warning", "limit", "refused"])), .init("count", .integer(nil)),
         .init("example", .string), .init("cause", .string), .init("remedy", .string),
+        .init("is_note", .boolean, isRequired: false),
     ])
     private static let rule: APISchema = .object([
         .init("kind", .string), .init("rule", .string), .init("matched", .integer(nil)),
@@ -98,7 +100,8 @@ struct RunRoutes: RouteGroup {
         .init("is_in_post_process", .boolean, isRequired: false),
         .init("is_stream", .boolean, isRequired: false), .init("is_stopped", .boolean, isRequired: false),
         .init("name", .string, isRequired: false), .init("used_ms", .integer(nil), isRequired: false),
-        .init("limit_advice", .string, isRequired: false),
+        .init("limit_advice", .string, isRequired: false), .init("pass", .map(.anything), isRequired: false),
+        .init("is_scheduled", .boolean, isRequired: false),
         .init("state", .choice(RunRecord.State.allCases.map(\.rawValue))), .init("created_at", .string),
         .init("started_at", .string, isRequired: false), .init("ended_at", .string, isRequired: false),
         .init("starts", .integer(nil)), .init("reason", .string, isRequired: false),
@@ -146,13 +149,7 @@ struct RunRoutes: RouteGroup {
             others: [(404, "Run not found."), (409, "The run has ended, or could not be resumed.")],
             answers: (200, .done),
             handle: { call in
-                let id = try call.runID()
-                if let cluster {
-                    try await cluster.control.stop(id)
-                } else {
-                    try await manager.stop(run: id)
-                    await manager.records.flush()
-                }
+                try await node.stop(try call.runID())
                 return .done
             })
     }
@@ -193,6 +190,7 @@ struct RunRoutes: RouteGroup {
                 parameters: [
                     .limit, .init("failed", .boolean, "Return only failed fetches."),
                     .init("host", .string, "Filter by host."),
+                    .init("domain", .string, "Only this host and its subdomains."),
                 ], others: [(404, "Run not found.")], handle: fetches),
             APIRoute(
                 method: .post, pattern: "/runs/{id}/cancel", access: .write, scope: .run,
@@ -247,12 +245,7 @@ struct RunRoutes: RouteGroup {
         }
     }
 
-    static func isForced(_ call: APICall) throws(APIError) -> Bool {
-        guard let isForced = Bool(call.query["force"] ?? "false") else {
-            throw APIError(400, "force", "force: accepted: true or false")
-        }
-        return isForced
-    }
+    static func isForced(_ call: APICall) throws(APIError) -> Bool { try call.flag("force") }
 
     static func stateFilter(_ call: APICall) throws(APIError) -> RunRecord.State? {
         try call.query["state"].map { text throws(APIError) in
@@ -288,14 +281,10 @@ struct RunRoutes: RouteGroup {
     private func fetches(_ call: APICall) async throws -> APIResponse {
         let limit = try call.limit()
         let id = call.place["id"] ?? ""
-        let failed = call.query["failed"] ?? "false"
-        guard failed == "true" || failed == "false" else {
-            throw APIError(400, "failed", "failed: accepted: true or false")
-        }
-        let host = call.query["host"]?.lowercased()
+        let filter = try call.logFilter()
         @Sendable func latest(in run: StoredRun) throws -> [LogRow] {
             var rows: [LogRow] = []
-            try run.forEachFetch(last: limit, host: host, failedOnly: failed == "true") { row in
+            try run.forEachFetch(last: limit, filter) { row in
                 rows.append(row)
                 return true
             }

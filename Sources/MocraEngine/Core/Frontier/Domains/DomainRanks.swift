@@ -68,6 +68,11 @@ package struct DomainRanks: Sendable, Equatable {
         return row.bytes
     }
 
+    /// The meta row with the `digest` of the ranks that the modules had at the last start.
+    static let digestKey: [UInt8] = Array("rank_digest".utf8)
+
+    var digest: [UInt8] { LogRow.key(URLFingerprint(encoded.span).low) }
+
     /// Nil if the run has no ranks.
     package init?(in store: any Store) throws(StoreError) {
         var stored = DomainRanks()

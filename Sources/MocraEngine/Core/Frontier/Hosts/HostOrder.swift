@@ -18,16 +18,30 @@ package struct HostOrder: Codable, Sendable, Equatable {
     package var blockedUntilMs: Int64?
     /// If set, the reason why the host is dropped. Its queued and future URLs are refused.
     package var droppedFor: String?
+    /// When the operator asked that a dropped host's items be removed too. Units: milliseconds since 1970.
+    package var removesSinceMs: Int64?
     /// Replaces `frontier.max_pages_per_domain` unless it is nil. See `budgetName`.
     package var maxPages: Int?
 
     /// Creates an override that changes nothing.
     package init() {}
 
+    package var removesSince: String? {
+        removesSinceMs.map { WallClockInstant(milliseconds: $0).description }
+    }
+
+    /// Drops the host. An earlier request to remove its items stays in force.
+    package mutating func block(for reason: String, removes: Bool) {
+        droppedFor = reason
+        if removes { removesSinceMs = WallClockInstant.now().milliseconds }
+    }
+
     package mutating func unset(_ field: Field) {
         switch field {
         case .delay: delayMs = nil
-        case .block: droppedFor = nil
+        case .block:
+            droppedFor = nil
+            removesSinceMs = nil
         case .budget: maxPages = nil
         }
     }
@@ -49,6 +63,9 @@ package struct HostOrder: Codable, Sendable, Equatable {
         return prefix + name
     }
 
+    /// The names of the overrides that apply to a host.
+    package static func names(covering host: String) -> [String] { HostRules.names(covering: host) }
+
     /// `*.` and the registrable domain that a name is in. Only such a name can have a budget.
     package static func budgetName(for name: String) -> String {
         "*." + DomainBudgets.domain(ofHost: name.dropFirst(HostRules.isWildcard(name) ? 2 : 0))
@@ -64,6 +81,9 @@ package final class HostOrders: Sendable {
     package init(_ orders: [String: HostOrder] = [:]) { self.orders = Mutex(orders) }
 
     package var all: [String: HostOrder] { orders.withLock { $0 } }
+
+    /// `HostOrder.removesSinceMs`, by name.
+    package var removals: [String: Int64] { all.compactMapValues(\.removesSinceMs) }
 
     /// Nil removes the host's override.
     package func set(_ host: String, _ order: HostOrder?) { orders.withLock { $0[host] = order } }

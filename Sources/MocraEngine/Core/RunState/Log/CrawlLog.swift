@@ -76,9 +76,18 @@ package final class CrawlLog {
 
     /// Visits the log's rows in the order of their fetches, until `visit` returns false.
     package func scan(reversed: Bool, _ visit: (LogRow) -> Bool) throws(StoreError) {
-        try store.scan(.log, from: [], below: nil, reversed: reversed) { _, value throws(StoreError) in
+        try scan(after: 0, reversed: reversed) { visit($1) }
+    }
+
+    /// The same for the rows after one, each with its number.
+    package func scan(after first: UInt64, reversed: Bool = false, _ visit: (UInt64, LogRow) -> Bool)
+        throws(StoreError)
+    {
+        try store.scan(.log, from: LogRow.key(first) + [0], below: nil, reversed: reversed) {
+            key, value throws(StoreError) in
             do throws(RowError) {
-                return visit(try LogRow(value))
+                var reader = RowReader(key)
+                return visit(try reader.sortable64(), try LogRow(value))
             } catch {
                 throw .corrupt(path: store.path, reason: "a log row: \(error)")
             }

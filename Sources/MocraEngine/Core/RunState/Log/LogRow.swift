@@ -24,6 +24,9 @@ package struct LogRow: Sendable, Equatable {
     /// Begins the message of a page that was withheld because of its usage preferences.
     package static let reservedPrefix: String = "reserved against "
 
+    /// Precedes the URL that is tried in place of one that failed, at the end of its message.
+    static let fallbackMark: String = "; falling back to "
+
     package var end: End
     package var at: WallClockInstant
     /// The step's number in `StoredModules`.
@@ -48,6 +51,9 @@ package struct LogRow: Sendable, Equatable {
         self.node = node
         self.url = url
     }
+
+    /// False for a fetch that a fallback has replaced, whose own row says how it ended.
+    package var isFailure: Bool { error != nil && !(end == .done && message.contains(Self.fallbackMark)) }
 
     package var isWithheld: Bool { end == .done && message.hasPrefix(Self.reservedPrefix) }
 

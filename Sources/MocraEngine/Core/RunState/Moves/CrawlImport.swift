@@ -106,6 +106,8 @@ struct CrawlImport: Sendable {
             batch.put(.meta, Array("\(MovedRecord.scopePrefix)/".utf8) + row.bytes, row.bytes)
         case .checkpoint(let name, let checkpoint):
             batch.put(.meta, Array("\(MovedRecord.seedsPrefix)/\(name)".utf8), checkpoint.encoded)
+        // The feature that owns these rows imports them.
+        case .history: break
         case .override, .ranks, .seed, .input, .listEnd, .column:
             preconditionFailure("a record that no shard stores")
         }

@@ -104,6 +104,23 @@ package struct MovedCrawl: Sendable {
         }
     }
 
+    /// Leaves only its overrides and ranks, for a later pass of its job.
+    package mutating func dropRows() {
+        blocks.removeAll { $0.section != .ranks }
+        counts = StoredCounts()
+    }
+
+    package var blockCount: Int { blocks.count }
+
+    /// - Parameter shards: Nil for the rows of all shards.
+    package func historyRows(inBlock index: Int, of shards: ShardMap?) throws(StoreError) -> [MovedHistoryRow]
+    {
+        guard blocks[index].section.belongs(to: shards) else { return [] }
+        return try records(in: blocks[index]).compactMap {
+            if case .history(let row) = $0 { row } else { nil }
+        }
+    }
+
     /// Writes the crawl's seed lists to a directory. They have their old digests, and so their checkpoints.
     ///
     /// - Parameter areInputs: Whether the job is a list, whose lines are inputs.
@@ -152,7 +169,7 @@ package struct MovedCrawl: Sendable {
         return records
     }
 
-    func invalid(_ reason: String) -> StoreError { .foreign(path: path, reason: reason) }
+    package func invalid(_ reason: String) -> StoreError { .foreign(path: path, reason: reason) }
 
     /// Returns the summary's block.
     private mutating func findBlocks() throws(StoreError) -> Block {

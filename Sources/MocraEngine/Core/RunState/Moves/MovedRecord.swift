@@ -1,5 +1,37 @@
 package import MocraFastPath
 
+/// A row that outlives the runs of a crawl. The feature that owns it decodes its value.
+package struct MovedHistoryRow: Sendable {
+    /// Nil for a row that every shard needs.
+    package let host: UInt64?
+    package let kind: UInt8
+    package let id: URLFingerprint
+    package let value: [UInt8]
+
+    package init(host: UInt64?, kind: UInt8, id: URLFingerprint, value: [UInt8]) {
+        self.host = host
+        self.kind = kind
+        self.id = id
+        self.value = value
+    }
+
+    fileprivate init(_ reader: inout RowReader) throws(RowError) {
+        host = try reader.byte() == 0 ? nil : try reader.sortable64()
+        kind = try reader.byte()
+        id = URLFingerprint(high: try reader.sortable64(), low: try reader.sortable64())
+        value = try reader.blob()
+    }
+
+    fileprivate func write(to writer: inout RowWriter) {
+        writer.byte(host == nil ? 0 : 1)
+        if let host { writer.sortable(host) }
+        writer.byte(kind)
+        writer.sortable(id.high)
+        writer.sortable(id.low)
+        writer.blob(value)
+    }
+}
+
 /// One fact about a crawl that moves to a node. Records come from a client, so decoding accepts only what a
 /// site crawl or a list could have stored, and bounds every number.
 ///
@@ -30,11 +62,12 @@ package enum MovedRecord: Sendable {
     case listEnd
     /// The name of one of a list's other columns.
     case column(String)
+    case history(MovedHistoryRow)
 
     private enum Kind: UInt8 {
         case settled = 1
         case queued, link, deferred, failed, host, domain, mirror, scope, checkpoint, override, ranks
-        case seed, input, listEnd, column
+        case seed, input, listEnd, column, history
     }
 
     /// The prefixes of the rows of `SeedScope` and `SeedCheckpoint`.
@@ -58,6 +91,7 @@ package enum MovedRecord: Sendable {
         case .host(let name, _), .domain(let name, _), .mirror(let name, _):
             MovedCrawl.Section(hostKey: KeyLayout.sharded.hostKey(name[...]))
         case .scope, .checkpoint: .everyShard
+        case .history(let row): row.host.map { MovedCrawl.Section(hostKey: $0) } ?? .everyShard
         case .override: .overrides
         case .ranks: .ranks
         case .seed, .input, .listEnd, .column: .lists
@@ -118,6 +152,7 @@ package enum MovedRecord: Sendable {
         case .input(let input): writer.text(input.encoded)
         case .listEnd: break
         case .column(let name): writer.text(name)
+        case .history(let row): row.write(to: &writer)
         }
     }
 
@@ -139,6 +174,7 @@ package enum MovedRecord: Sendable {
         case .input: .input
         case .listEnd: .listEnd
         case .column: .column
+        case .history: .history
         }
     }
 
@@ -187,6 +223,7 @@ package enum MovedRecord: Sendable {
         case .input: return .input(try checked(ListInput(encoded: try reader.text())))
         case .listEnd: return .listEnd
         case .column: return .column(try reader.text())
+        case .history: return .history(try MovedHistoryRow(&reader))
         case nil: throw refusal("a record of an unknown kind")
         }
     }
@@ -227,6 +264,16 @@ package enum MovedRecord: Sendable {
         order.droppedFor = try reader.byte() == 0 ? nil : "blocked before the crawl moved"
         guard HostOrder.name(name) == name else { throw refusal("an override for an invalid host") }
         return .override(name, order)
+    }
+
+    /// An encoded `FrontierRow`, as far as a job may have it.
+    package static func checked(request bytes: [UInt8]) throws(RowError) -> [UInt8] {
+        var (nested, writer) = (RowWriter(), RowWriter())
+        nested.blob(bytes)
+        let record = nested.bytes
+        var reader = unsafe RowReader(record.span.bytes)
+        try request(&reader).write(to: &writer)
+        return writer.bytes
     }
 
     /// Carries the whole row, except for what no job may choose: a method, a session, a downloader, a

@@ -1,3 +1,12 @@
+extension DomainOrder {
+    /// As `DomainReport.forEach(by:_:)`, for domains that are in memory.
+    package func rank(_ domains: [DomainSummary], _ visit: (_ rank: Int, DomainSummary) -> Bool)
+        throws(StoreError)
+    {
+        try DomainRanking(order: self, scan: { each in _ = domains.allSatisfy(each) }).forEach(visit)
+    }
+}
+
 /// Sorts any number of domains in bounded memory, by scanning them several times.
 ///
 /// The first scan counts the domains of each value. Each later one passes on those with the highest remaining

@@ -51,8 +51,14 @@ package struct LaneMeter {
         if isOn { modules[module].begun += 1 }
     }
 
+    /// Counts a page's response.
     mutating func fetched(_ timing: DownloadTiming) {
-        if isOn { phases.add(timing) }
+        if isOn { phases.addResponse(timing) }
+    }
+
+    /// Counts what any request, or a lookup alone, has spent on its connection.
+    mutating func connected(_ timing: DownloadTiming) {
+        if isOn { phases.addConnection(timing) }
     }
 
     mutating func answered(_ response: borrowing Response, module: Int) {

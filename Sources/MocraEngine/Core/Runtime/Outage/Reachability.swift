@@ -33,6 +33,7 @@ final class Reachability {
     private let pipeline: Pipeline
     private let queue: LaneQueue
     private let control: LaneControl
+    private let statistics: LaneStatistics
     /// Nil for a downloader that has no network of ours.
     private let loop: RingLoop?
     private var reports: Int = 0
@@ -52,6 +53,7 @@ final class Reachability {
         pipeline = parts.pipeline
         queue = parts.queue
         control = parts.control
+        statistics = parts.statistics
         loop = parts.load.loop
         confirmer = FailureConfirmer(context.network.confirmation, loop: loop)
     }
@@ -86,6 +88,7 @@ final class Reachability {
         }
         let startedAt = LoopInstant.now()
         do throws(FetchError) {
+            defer { countLookup(of: url, since: startedAt) }
             queue.frontier.found(host, at: try await loop.address(of: url))
             if !paused.isEmpty { trials += 1 }
         } catch {
@@ -102,6 +105,13 @@ final class Reachability {
             }
             queue.frontier.postponeLookup(host, until: Self.retryTime())
         }
+    }
+
+    private func countLookup(of url: WebURL, since start: LoopInstant) {
+        guard !url.hostIsAddress else { return }
+        var timing = DownloadTiming()
+        timing.dnsUs = max(1, Int((LoopInstant.now().nanoseconds - start.nanoseconds) / 1_000))
+        statistics.meter.connected(timing)
     }
 
     /// Throws in place of a fetch if the breaker of the host's address is open.

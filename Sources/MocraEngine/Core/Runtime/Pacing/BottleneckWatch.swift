@@ -23,6 +23,7 @@ final class BottleneckWatch {
     private var processUs: Int = 0
     private var sampledAt: LoopInstant = LoopInstant(nanoseconds: 0)
     private var busyUs: Int = 0
+    private var starvation: ThreadStarvation = ThreadStarvation()
 
     init(_ parts: LaneParts, _ reachability: Reachability) {
         alarm = LaneAlarm(parts.lane)
@@ -77,7 +78,14 @@ final class BottleneckWatch {
             }
             if context.network.router.proxies(of: nil)?.isExhausted == true { sample.pathLimit = .proxy }
         }
-        return load.admission.limit(facts, sample, hosts: hosts, at: now)
+        let limit = load.admission.limit(facts, sample, hosts: hosts, at: now)
+        guard limit == .link else { return limit }
+        // The link is inferred from delays, which busy cores cause too.
+        let isStarved = starvation.isStarved(at: now)
+        if isStarved || sample.isLoopBusy || sample.isProcessBusy { return .cpu }
+        // Slow first bytes alone may come from a proxy, or from a server that the sites share.
+        guard sample.pathLimit != .link else { return .link }
+        return context.network.router.proxies(of: nil) == nil ? .sites : .proxy
     }
 
     private var windowLimit: Bottleneck? {

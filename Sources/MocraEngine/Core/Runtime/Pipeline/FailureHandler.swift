@@ -86,6 +86,7 @@ final class FailureHandler {
             case nil: break
             case .replace(let next):
                 attempt.next = next
+                attempt.record.message += LogRow.fallbackMark + next.request.url.href
                 return .commit
             case .restate(let cause):
                 failure = cause

@@ -12,6 +12,7 @@ final class LaneFetcher {
     private let calls: ModuleCalls
     private let slots: HostSlots
     private let gate: RequestGate
+    private let statistics: LaneStatistics
     /// The number of fetches that wait for other runs, by IP address.
     private var awaitedAddresses: [InternetAddress: Int] = [:]
 
@@ -22,6 +23,7 @@ final class LaneFetcher {
         queue = parts.queue
         control = parts.control
         calls = parts.calls
+        statistics = parts.statistics
         self.slots = slots
         gate = RequestGate(parts.context, parts.queue)
     }
@@ -61,14 +63,18 @@ final class LaneFetcher {
     ) async throws(FetchError) -> Download {
         let seat = seat ?? context.politeness.sharedHosts
         guard seat != nil || context.fence != nil || !context.network.slots.isEmpty else {
-            return try await context.network.router.fetch(
+            let download = try await context.network.router.fetch(
                 request, for: page, of: module, on: lane, services: control.services, saver: saver,
                 requested: requested
             ) { () throws(FetchError) in try gate.check(subject, to: request.url) }
+            statistics.meter.connected(download.timing)
+            return download
         }
         do throws(FetchError) {
-            return try await waitAndFetch(
+            let download = try await waitAndFetch(
                 request, for: page, as: subject, of: module, seat: seat, saver: saver, requested: requested)
+            statistics.meter.connected(download.timing)
+            return download
         } catch {
             try checkLease()
             throw error

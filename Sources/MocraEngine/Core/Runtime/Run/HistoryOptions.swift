@@ -2,6 +2,12 @@
 package struct HistoryOptions: Sendable {
     /// Each account has its own history.
     package var account = ""
+    /// A job's name, to which its history belongs. Nil for the history of each module.
+    package var name: String?
+    /// The time limit of a sharded run, which its coordinator enforces.
+    package var shardedMaxTimeMs: Int?
+    /// What every node that may get the run's shard can read.
+    package var commandVersion: Int = .max
     /// Whether a mass removal is emitted instead of withheld.
     package var confirmsRemovals = false
     /// Whether the crawl takes over the rows that other directories have written for it in upsert tables.

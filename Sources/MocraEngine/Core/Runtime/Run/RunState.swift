@@ -255,6 +255,9 @@ struct RunStateOpener {
                 waits: !opening.isNew || laneCount > 1 || options.runtime == nil || options.hasCode)
             if !opening.isNew { try await recover(frontier, writer) }
             if opening.isNew, let ranks = options.domainRanks { try await writer.commit { ranks.put(&$0) } }
+            if opening.isNew, let digest = moduleRanksDigest {
+                try await writer.commit { $0.put(.meta, DomainRanks.digestKey, digest) }
+            }
             try await LostNodes(frontier, recovery)?.bury(writer)
             let (board, restedMs, counted) = try await board(opening, writer, frontier)
             let watchesCrashes = lifeCycle.isReplicated && options.hasCode
@@ -312,7 +315,19 @@ struct RunStateOpener {
             try await builder.applyRanks()
             try await writer.commit { ranks.put(&$0) }
         }
+        if !opening.isNew, weights != nil, stored == nil, let digest = moduleRanksDigest,
+            try opening.store.value(.meta, DomainRanks.digestKey) != digest
+        {
+            try await builder.applyRanks()
+            try await writer.commit { $0.put(.meta, DomainRanks.digestKey, digest) }
+        }
         return weights
+    }
+
+    /// Nil if the modules have no ranks. Theirs are not stored, so this shows that they have changed.
+    private var moduleRanksDigest: [UInt8]? {
+        let digests: [[UInt8]] = plan.modules.compactMap { $0.taskRules.domainRanks?.digest }
+        return digests.isEmpty ? nil : Array(digests.joined())
     }
 
     /// Completes what an earlier process left half done, and queues the deferred URLs that are allowed now.
