@@ -7,6 +7,7 @@ struct EngineFeatures: FeatureList {
         try await JobHistory.importMoved(context, options)
         let usage = UsageGate(context, options)
         let applications = try Applications(context, options)
+        let shortcuts = try ShortcutStage(context)
         let all: [(any Feature)?] = [
             ListStage(context),
             BareDomainStage(context),
@@ -16,6 +17,7 @@ struct EngineFeatures: FeatureList {
             OneHopStage(context),
             AssetReferrerStage(context),
             MiddlewareStage(context),
+            ReadingStage(context),
             CredentialStage(context),
             ActionStage(context),
             try SigningStage(context),
@@ -28,10 +30,11 @@ struct EngineFeatures: FeatureList {
             PageHookStage(context),
             LinkCheckStage(context),
             RunArchive(context, usage, options.partOutput),
-            try ShortcutStage(context),
+            shortcuts,
             try RunRendering(context, usage),
+            ReadingStage.Document(context),
+            try SamePages(context, shortcuts),
             StandInStage(context),
-            ForwardStage(context),
             NoindexStage(context),
             Traps(context),
             PageValueStage(context),

@@ -450,9 +450,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained, CustomRefle
                 let limit = plan.maxPages.flatMap { Int($0) } ?? (try? plan.settings())?.frontier.maxPages
                 more = " --max-pages \(limit.map { "\($0 * 2)" } ?? "-")"
             }
-            if summary.warnings.contains(where: { $0.code == RunSummary.unreadCode }) {
-                more += " --from - --list"
-            }
+            if summary.hasUnreadPipe { more += " --from - --list" }
             Terminal.printError("resume with: mocra crawl --resume \(path)\(more)")
             CrawlState.printSpiderNote(of: path)
         } else if summary.requests == 0, summary.ledger.dead == 0 {

@@ -58,18 +58,22 @@ extension CrawlPlan {
 }
 
 extension RunSummary {
-    static let unreadCode: String = "input_unread"
+    private static let pipeName: String = "standard input"
+
+    var hasUnreadPipe: Bool {
+        warnings.contains { $0.code == "seeds_waiting" && $0.subject == Self.pipeName }
+    }
 
     /// Says where a crawl has stopped reading its pipe, unless that was the pipe's end.
     mutating func note(_ pipe: PipedInputs.Progress, state: String?) {
         for warning in pipe.warnings { Terminal.printError("mocra: standard input: \(warning)") }
         guard pipe.wasAsked, !pipe.isComplete else { return }
-        let example =
-            pipe.failure.map { "\($0)" } ?? (pipe.line > 0 ? "standard input" : "an earlier standard input")
+        let example: String =
+            pipe.failure.map { "\($0)" } ?? (pipe.line > 0 ? "" : "that of an earlier start")
         let again = state.map { "mocra crawl --resume \($0) --from - --list, which skips those that it has" }
         progress.add(
             CrawlWarning(
-                Self.unreadCode, example: example,
+                "seeds_waiting", subject: Self.pipeName, example: example,
                 cause: "the list was not read to its end"
                     + (pipe.line > 0 ? ", but to line \(pipe.line)" : ""),
                 remedy: "pipe the inputs to " + (again ?? "another crawl")))

@@ -5,6 +5,7 @@ extension TableReader {
         _ options: inout ModuleOptions
     ) {
         options.listsPages = true
+        options.policies = .list
         guard let node = nodes.first else { return }
         let conflicts: [(String, Bool)] = [
             ("a second step", nodes.count > 1), ("each", node.each != nil), ("follow", !node.follows.isEmpty),

@@ -65,6 +65,7 @@ struct DeclaredModuleReader {
         reader.namespaces = Self.namespaces(&table)
         (options.sinks, options.changes) = (table.sinkNames(), table.changeTracking())
         options.definition = digest
+        options.policies = .declared
         options.stream = table.taskStream()
         let itemKey = table.itemKey()
         table.finish()

@@ -86,6 +86,7 @@ public struct SiteModule: Module {
         var options = ModuleOptions(scope: scope, session: followsCookies ? true : nil)
         options.media = fields.isEmpty && features?.readsText != true && changes == nil ? .unread : .text
         options.listsPages = true
+        options.policies = .site
         (options.changes, options.definition) = (changes?.tracking, changes?.definition ?? "")
         options.selectedFields = fields.map(\.name)
         options.keepsNoindex = keepsNoindex
@@ -155,9 +156,7 @@ struct SitePage: Node, BuiltInNode, SitemapReadingNode {
             guard context.isInScope else { return Self.checkedOnly(response) }
         }
         if usesSitemaps, let listed = readSitemap(response, &output) { return listed }
-        let isIndexable =
-            keepsNoindex || context.notes[flag: .keepsNoindex]
-            || !response.robots.forbidsIndexing(at: response.fetchedAt)
+        let isIndexable = keepsNoindex || context.isIndexable(response)
         var added: SiteFeatures.Fields?
         if isIndexable, let judge = context.notes[.copyJudge], try isDroppedCopy(response, judge, &output) {
             output.skip(for: .dropped)
@@ -343,6 +342,21 @@ struct SitePage: Node, BuiltInNode, SitemapReadingNode {
         try await features?.links?.recordResult(of: response, context)
         try await features?.noteStatus(of: response)
         let facts: [SiteFieldValue] = fields.facts(of: response)
+        if let target = response.forwardTarget?.foldingSpelling {
+            let count: Int = response.scan.links.count
+            var output = NodeOutput.items([
+                SiteItem(response, title: response.title, links: count, location: target.href, fields: facts)
+            ])
+            // It may offer a choice, such as that of a language.
+            guard context.isInScope, response.scan.links.contains(where: { $0.url.foldingSpelling != target })
+            else {
+                output.notes[flag: .skipsReview] = true
+                return output
+            }
+            try await features?.followReferences(of: response, &output)
+            followLinks(of: response, &output)
+            return output
+        }
         if let target = response.redirectTarget {
             // A browser never shows a redirect's body, so its title and links are ignored.
             let location = response.rendering == nil ? target : response.routed(target)
@@ -352,17 +366,9 @@ struct SitePage: Node, BuiltInNode, SitemapReadingNode {
             // The target cannot be fetched, but the item still reports it.
             return .items([SiteItem(response, title: nil, location: location, fields: facts)])
         }
-        // A successful response comes here if it only forwards.
-        let location =
-            response.isSuccess && response.failure == nil
-            ? PageForward.target(ofStub: response)?.foldingSpelling.href : nil
-        var output = NodeOutput.items([
-            SiteItem(
-                response, title: response.title, links: response.scan.links.count, location: location,
-                fields: facts)
+        return .items([
+            SiteItem(response, title: response.title, links: response.scan.links.count, fields: facts)
         ])
-        output.notes[flag: .skipsReview] = location != nil
-        return output
     }
 
     func handleFailure(

@@ -130,6 +130,11 @@ struct SiteSitemap: Node {
             request.url, reason: record.message.isEmpty ? "status \(record.status)" : record.message)
     }
 
+    /// Whether the request is for a sitemap that robots.txt or another sitemap has named.
+    static func isListed(_ request: Request) -> Bool {
+        request.notes[levelNote] != nil && request.notes[guessNote] == nil
+    }
+
     /// Fetches a URL again as a sitemap.
     static func refetch(_ url: WebURL) -> Request {
         var request = request(url, level: 0)

@@ -16,7 +16,7 @@ package struct PageRobotsPolicy: Sendable, Equatable {
     }
 
     /// A policy that ignores all directives.
-    static let ignoring = PageRobotsPolicy(obeysDirectives: false, productToken: "")
+    package static let ignoring = PageRobotsPolicy(obeysDirectives: false, productToken: "")
 
     /// Combines a page's header and meta directives. Empty unless `obeysDirectives` is set.
     func directives(headers: [String], metas: [PageRobotsMeta]) -> RobotsDirectives {

@@ -41,7 +41,7 @@ extension Response {
     /// `redirectTarget` as the server wrote it.
     package var writtenRedirectTarget: WebURL? {
         guard Redirects.statuses.contains(status), let location = header("location"), !location.isEmpty else {
-            return nil
+            return forwardTarget
         }
         return Redirects.target(of: location, from: request.sentURL)
     }

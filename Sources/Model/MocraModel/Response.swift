@@ -26,6 +26,9 @@ public struct Response: ~Copyable, Sendable {
     /// Whether its step will use `document`. The pass that builds it then also finds the title and links.
     package var expectsTree: Bool = false
 
+    /// Set if it counts as a redirect, because its page only forwards to this URL.
+    package var forwardTarget: WebURL?
+
     package let download: Download
     package let facts = FactsMemory()
     private let robotsPolicy: PageRobotsPolicy
@@ -50,6 +53,7 @@ public struct Response: ~Copyable, Sendable {
             Download(answer), pending: pending, depth: other.depth, fetchMs: other.fetchMs,
             fetchedAt: other.fetchedAt, robotsPolicy: other.robotsPolicy)
         expectsTree = other.expectsTree
+        forwardTarget = other.forwardTarget
     }
 }
 

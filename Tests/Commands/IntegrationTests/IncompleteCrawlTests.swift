@@ -38,10 +38,10 @@ struct IncompleteCrawlTests {
             code: "needs_javascript", mention: "JavaScript",
             pages: ["/": .html("<noscript>Turn on JavaScript</noscript><a href=/a>A</a><script></script>")]),
         Site(
-            code: "cookie_gate", mention: "--cookie-file",
+            code: "stand_in", mention: "--cookie-file",
             pages: ["/": .html("Please allow cookies", headers: cookie)]),
         Site(
-            code: "cookie_gate", mention: "ask for cookies",
+            code: "stand_in", mention: "ask for cookies",
             pages: [
                 "/": .response(302, headers: cookie + [("Location", "/check")]),
                 "/check": .redirect(to: "/no-cookies"), "/no-cookies": .sitePage("sorry"),

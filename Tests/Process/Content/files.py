@@ -71,7 +71,7 @@ def test_types_and_patterns(lab: Lab) -> None:
         f"{other.url}/cdn.png": b"cdn",
     }
     assert items["/get"]["path"] == f"{site.folder}/get.pdf" and items["/film.mp4"]["truncated"]
-    assert warnings(summary) == {"file_mismatch": 1} and summary["skipped"] == {"robots": 1}, summary
+    assert warnings(summary) == {"file_failed": 1} and summary["skipped"] == {"robots": 1}, summary
     assert site.requests.count(("/get", "visit=1")) == 1 and ("/cdn.png", None) in other.requests
     for _ in range(2):
         crawl(

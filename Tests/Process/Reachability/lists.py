@@ -206,10 +206,10 @@ def test_a_pipe_that_was_not_read_to_its_end_is_reported_and_continued(lab):
     wait_for_rows(lab, 4)
     process.kill()
     process.wait()
-    assert "input_unread" in run(lab, "crawl", "--resume", "state", code=4).stderr
+    assert "seeds_waiting" in run(lab, "crawl", "--resume", "state", code=4).stderr
     run(lab, "crawl", "--resume", "state", "--from", "-", "--list", input="".join(lines))
     assert [row["input_line"] for row in wait_for_rows(lab, 6)] == [1, 2, 3, 4, 5, 6]
-    assert "input_unread" not in run(lab, "crawl", "--resume", "state").stderr
+    assert "seeds_waiting" not in run(lab, "crawl", "--resume", "state").stderr
 
 
 def test_a_producer_that_never_pauses_gets_rows(lab):

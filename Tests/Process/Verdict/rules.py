@@ -191,7 +191,7 @@ def test_an_error_page_is_not_saved_as_a_file(lab):
     items, summary = crawl(lab, site, "--save", "out", "--save-match", r"\.[a-z]+$")
     saved = {name.rpartition("/")[2] for name in files_in(lab.directory / "out")}
     assert saved == {"good.png", "drawing.svg", "sheet.xls", "any.bin"}
-    assert warnings(summary) == {"file_mismatch": 3}
+    assert warnings(summary) == {"file_failed": 3}
     assert items["/error.png"]["error"] and items["/empty.pdf"]["error"]
 
 

@@ -54,7 +54,9 @@ struct ScrapeModule: Module {
     var headers: [HeaderField] { request.document.headers }
 
     var options: ModuleOptions {
-        var options = SiteParts.options(scope: isCrawling ? request.links.scope(of: request.urls[0]) : .any)
+        var options = SiteParts.options(
+            scope: isCrawling ? request.links.scope(of: request.urls[0]) : .any,
+            request.kind == .crawl ? .scrapedSite : request.kind == .batch ? .scrapedBatch : .scrape)
         // An action that fails on some pages must not end the job.
         (options.maxInflight, options.maxErrors) = (request.concurrencyMax, 0)
         options.timeout = fetchTimeout
@@ -143,7 +145,7 @@ private struct ScrapeStep: Node, SitemapReadingNode {
             // A script has redirected to a URL that the path patterns exclude.
             output.skip(for: .filter)
             return output
-        } else if response.robots.forbidsIndexing(at: response.fetchedAt) {
+        } else if !context.isIndexable(response) {
             output.skip(for: .noindex)
         } else if ScrapedContent.canRead(response) {
             emit(response, to: &output)
@@ -160,7 +162,7 @@ private struct ScrapeStep: Node, SitemapReadingNode {
 
     func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         var output = NodeOutput()
-        // A successful response gets here if it refreshes to another page.
+        // A successful response gets here if it forwards to another page, or stands in for one.
         if response.redirectTarget == nil, !response.isSuccess, module.map == nil {
             emit(response, to: &output)
         }

@@ -154,6 +154,7 @@ package final class CompiledModule: Sendable {
     let maxErrors: Int?
     package let media: MediaUse
     package let listsPages: Bool
+    package let policies: PagePolicies
     let sinks: [String]?
     package let changes: ChangeTracking?
     package let itemKey: [String]?
@@ -245,6 +246,7 @@ package final class CompiledModule: Sendable {
         responseCache = options.responseCache
         (robots, purposes) = (options.robots, options.purposes)
         (media, listsPages, sinks) = (options.media, options.listsPages, options.sinks)
+        policies = options.policies
         maxErrors = options.maxErrors
         if let maxErrors, maxErrors < 0 { throw .maxErrors(module: module.name, found: maxErrors) }
         let wantsSession = !module.cookies.isEmpty || module.login != nil || options.sessionPool != nil
@@ -286,6 +288,7 @@ package final class CompiledModule: Sendable {
         maxErrors = other.maxErrors
         media = other.media
         listsPages = other.listsPages
+        policies = other.policies
         sinks = other.sinks
         changes = other.changes
         itemKey = other.itemKey

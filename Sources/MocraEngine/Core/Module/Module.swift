@@ -124,6 +124,7 @@ public struct ModuleOptions: Sendable {
     package var media = MediaUse.read
     /// Whether each response gives an item, so that an item is no sign that a page had content.
     package var listsPages = false
+    package var policies: PagePolicies = []
 
     /// Creates options. Each has a default.
     public init(

@@ -152,10 +152,6 @@ extension CrawlWarning {
         CrawlWarning("redirect_cycle", at: url)
     }
 
-    package static func cookieGate(_ url: WebURL) -> CrawlWarning {
-        CrawlWarning("cookie_gate", at: url)
-    }
-
     package static func needsJavaScript(_ url: WebURL) -> CrawlWarning {
         CrawlWarning("needs_javascript", at: url)
     }

@@ -86,11 +86,17 @@ package enum RuleEvidence: String {
     /// Pages that a site's failure has cost: those that `--retry-failed` fetches again, and the others.
     case retryablePages = "retryable_pages"
     case lostPages = "lost_pages"
+    /// Next pages and parts of sitemaps that have failed, and with them all that they lead to.
+    case lostParts = "lost_parts"
+    /// Pages that their site has refused, or answered outside the protocol.
+    case refusedPages = "refused_pages"
+    /// The URLs that have ended and are no pages, such as assets and sitemaps.
+    case otherURLs = "other_urls"
     /// Whether a first pass has read pages for an item output, has tried selectors, and has seen one match.
     case readPages = "read_pages"
     case triedSelectors = "tried_selectors"
     case matchedSelectors = "matched_selectors"
-    /// The responses with a 2xx status that were no page, while the run held back its output.
+    /// The responses with a 2xx status that were no success.
     case notPages = "not_pages"
     case mayBeEmpty = "may_be_empty"
     case hasPurpose = "has_purpose"

@@ -47,6 +47,7 @@ package struct ListModule: Module {
         options.changes = changes?.tracking
         options.changes?.ignoredFields = columns.fields
         (options.listsPages, options.selectedFields) = (true, page.fields.map(\.name))
+        options.policies = .list
         return options
     }
 
@@ -104,9 +105,7 @@ private struct ListPage: Node {
         } else if features?.links == nil {
             response.scanWithoutLinks()
         }
-        let isIndexable =
-            keepsNoindex || context.notes[flag: .keepsNoindex]
-            || !response.robots.forbidsIndexing(at: response.fetchedAt)
+        let isIndexable = keepsNoindex || context.isIndexable(response)
         found.features = try await features?.fields(
             of: response, isIndexable: isIndexable, lastReading: context.notes[.lastReading], &output)
         if isIndexable || found.features?.file != nil {

@@ -5,7 +5,7 @@ import Synchronization
 /// the response at the end of its redirects.
 package struct OnePageModule<Value: Sendable>: Module {
     package enum Use: Sendable {
-        /// As the scrape API reads a page: refreshes are followed, and documents converted.
+        /// As the scrape API reads a page: forwards are followed, and documents converted.
         case content
         /// As a step gets it, with that step's `render` key.
         case step(StepRendering?)
@@ -41,8 +41,11 @@ package struct OnePageModule<Value: Sendable>: Module {
     package var outcome: Outcome { step.shared.outcome.withLock { $0 } }
 
     package var options: ModuleOptions {
-        var options = SiteParts.options(scope: .any)
-        if case .step = use { options.media = .read }
+        var options = SiteParts.options(scope: .any, .scrape)
+        if case .step = use {
+            options.media = .read
+            options.policies = []
+        }
         if followsCookies { options.session = true }
         return options
     }
@@ -55,8 +58,7 @@ package struct OnePageModule<Value: Sendable>: Module {
         }
         switch use {
         case .content:
-            let hooks = PageHooks(accepts: { _ in true }, refused: { _, _, _ in })
-            node.rules = StepRules(readsPDFs: true, describeGaps: keepGaps, hooks: hooks)
+            node.rules = StepRules(readsPDFs: true, describeGaps: keepGaps)
         case .step(let rendering):
             node.rules = StepRules(describeGaps: keepGaps)
             node.rendering = rendering
@@ -90,7 +92,7 @@ private struct OnePageStep<Value: Sendable>: Node {
         if let failure = response.failure {
             return try await handleFailure(failure, of: response.request, context)
         }
-        // A successful response gets here if it refreshes to another page.
+        // A successful response gets here if its browser has gone on to another page.
         guard response.redirectTarget == nil, !response.isSuccess else { return NodeOutput() }
         return try await parse(response, context)
     }

@@ -53,7 +53,7 @@ package struct LinkRecorder: Sendable {
     @inline(never)
     func recordResult(of response: borrowing Response, _ context: ParseContext) async throws(OutputFailure) {
         let result: LinkResult
-        if BotChallenge.isShown(by: response) {
+        if context.notes[.responseReading]?.standIn == .botCheck {
             result = .failed(.blocked, message: "a bot challenge with status \(response.status)")
         } else if let failure = response.failure {
             result =

@@ -5,8 +5,9 @@ package enum SiteParts {
     /// The key that the step for the pages must have.
     package static let pageKey = SitePage.key
 
-    package static func options(scope: CrawlScope) -> ModuleOptions {
+    package static func options(scope: CrawlScope, _ policies: PagePolicies) -> ModuleOptions {
         var options = ModuleOptions(scope: scope)
+        options.policies = policies
         (options.media, options.listsPages) = (.text, true)
         return options
     }

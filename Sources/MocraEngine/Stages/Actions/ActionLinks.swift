@@ -107,7 +107,7 @@ final class ActionLinks: Sendable {
     func evidence(againstRedirectOf page: PendingRequest, to url: WebURL) -> ActionKind? {
         let (source, module): (WebURL, CompiledModule) = (page.request.url, modules[page.moduleIndex])
         guard let parent = page.parent, isMember(page.moduleIndex), page.request.isSafe,
-            !page.request.has(.login), module.external == nil, !module.isList,
+            !page.request.has(.login), module.external == nil, !module.has(.ignoresLinks),
             mayGetCredentials(url, from: parent, page.moduleIndex),
             !(page.redirectChain + [source]).contains(where: { freed.match($0) || LoginForm.isLoginURL($0) }),
             !LoginForm.isLoginURL(url) || LoginForm.isLogoutURL(url)

@@ -9,14 +9,14 @@ final class ActionStage: Feature, ResponseStage, OutputStage, VerdictStage {
     private let links: ActionLinks
     private let clicks: ClickLinks
     /// By module.
-    private let isSiteCrawl: [Bool]
+    private let followsPageLinks: [Bool]
     private let mayHaveCredentials: Bool
 
     init(_ context: FeatureContext) {
         self.context = context
         links = context.actionLinks
         clicks = ClickLinks(context: context)
-        isSiteCrawl = context.modules.map { !$0.nodes.isEmpty && $0.isSiteCrawl }
+        followsPageLinks = context.modules.map { $0.has(.followsPageLinks) }
         mayHaveCredentials = context.mayHaveCredentials
     }
 
@@ -30,7 +30,7 @@ final class ActionStage: Feature, ResponseStage, OutputStage, VerdictStage {
 
     /// Drops a page that may have been a manual's chapter, and has turned out to be a form for settings.
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-        guard isSiteCrawl[attempt.module], attempt.rules?.reach ?? .scope == .scope,
+        guard followsPageLinks[attempt.module], attempt.rules?.reach ?? .scope == .scope,
             links.isSettingsForm(response, module: attempt.module)
         else { return .next }
         attempt.gaps.add(ActionKind.area.warning(for: attempt.url))
@@ -38,7 +38,7 @@ final class ActionStage: Feature, ResponseStage, OutputStage, VerdictStage {
     }
 
     func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
-        if isSiteCrawl[call.module], call.node == 0, output.links != nil,
+        if followsPageLinks[call.module], call.node == 0, output.links != nil,
             !mayHaveCredentials || !context.credentials.areUsed(by: call.module)
         {
             clicks.follow(on: response, &output, module: call.module)

@@ -92,7 +92,7 @@ private final class ExternalStage: ResponseStage, VerdictStage {
         case .redirect where step.takes(status: response.status, of: request):
             attempt.decision = .status(isDeadLetter: false)
         case .parse where Self.mayRefresh(response) && !step.takesRefresh(of: request):
-            attempt.followRefresh(of: response, redirectsMax: context.retries.classifier.maxRedirects)
+            followRefresh(of: response, attempt)
         case .status(isDeadLetter: true) where response.status == 429 || response.status == 503:
             if step.takes(status: response.status, of: request) || step.handlesFailure(of: request) {
                 attempt.decision = .status(isDeadLetter: false)
@@ -102,6 +102,20 @@ private final class ExternalStage: ResponseStage, VerdictStage {
         switch attempt.decision {
         case .parse, .status: return .wait
         default: return .next
+        }
+    }
+
+    /// Follows a refresh as Scrapy does: in any page, and after the spider's own handling of redirects.
+    private func followRefresh(of response: borrowing Response, _ attempt: Attempt) {
+        guard let written = PageForward.refresh(of: response)?.target,
+            case let target = written.foldingSpelling,
+            target != response.url
+        else { return }
+        let chain: [WebURL] = response.redirectChain
+        if chain.contains(target) || chain.count >= context.retries.classifier.maxRedirects {
+            attempt.gaps.add(.redirectLoop(target))
+        } else {
+            attempt.decision = .redirect(written)
         }
     }
 

@@ -97,7 +97,10 @@ extension RobotsDirectives {
 
 extension CrawlWarning {
     fileprivate static func fileMismatch(_ url: WebURL) -> CrawlWarning {
-        CrawlWarning("file_mismatch", subject: String(url.host), example: url.href)
+        CrawlWarning(
+            "file_failed", subject: String(url.host), example: url.href,
+            cause: "responses had the type of a file, but were empty or HTML pages, and were not saved",
+            remedy: "inspect one with mocra fetch; the site may need a cookie or a Referer header")
     }
 
     fileprivate static func noindexFile(_ url: WebURL, directive: String) -> CrawlWarning {

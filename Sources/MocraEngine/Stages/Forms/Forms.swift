@@ -8,7 +8,7 @@ final class Forms: Feature {
     private let modules: [CompiledModule]
 
     init?(_ context: FeatureContext) {
-        guard !context.modules.allSatisfy(\.isSiteCrawl) else { return nil }
+        guard !context.modules.allSatisfy({ $0.has(.followsPageLinks) }) else { return nil }
         ownership = context.urlRules.ownership
         modules = context.modules
         flow = SearchFlow(context.modules, ownership)

@@ -20,7 +20,7 @@ final class SearchFlow: OutputStage {
     }
 
     func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
-        guard !output.notes[flag: .skipsReview], !modules[call.module].isList else { return }
+        guard !output.notes[flag: .skipsReview], !modules[call.module].has(.ignoresLinks) else { return }
         pass(on: response, to: &output, module: call.module, node: call.node)
     }
 

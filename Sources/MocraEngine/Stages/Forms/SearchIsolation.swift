@@ -25,7 +25,8 @@ final class SearchIsolation: ResponseStage, VerdictStage {
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         guard attempt.entry.sessionUse == .search, !attempt.entry.holdsSession, attempt.url.query != nil,
-            !modules[attempt.module].isList, !isDeclared(attempt), Self.hasSession(response, attempt)
+            !modules[attempt.module].has(.ignoresLinks), !isDeclared(attempt),
+            Self.hasSession(response, attempt)
         else { return .next }
         if Self.mayBeHeld(response) { return .end(Self.repeatAlone(attempt)) }
         if attempt.entry.payload.request.session == nil {

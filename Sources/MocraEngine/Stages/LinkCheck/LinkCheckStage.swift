@@ -32,10 +32,10 @@ final class LinkCheckStage: Feature, HeaderStage, ResponseStage {
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         // The inputs of a list are treated as in any list.
-        guard checksLinks[attempt.module], attempt.rules?.reach != .listInput else { return .next }
+        guard checksLinks[attempt.module], attempt.rules?.reach.carriesWork != true else { return .next }
         // A URL outside the patterns or the depth limit may still be on the crawled site.
         let isOwnSite = context.isInScope(attempt.url, module: attempt.module, isSeed: true)
-        if response.status >= 500, BotChallenge.isShown(by: response) {
+        if response.status >= 500, attempt.reading.standIn == .botCheck {
             attempt.decision = .status(isDeadLetter: false)
             // Each 503 pauses the host for longer, so its other URLs would hold up the report.
             if response.status == 503, !isOwnSite {

@@ -5,7 +5,7 @@ final class ListStage: Feature, GiveUpStage, VerdictStage {
     private let modules: [CompiledModule]
 
     init?(_ context: FeatureContext) {
-        guard context.modules.contains(where: \.isList) else { return nil }
+        guard context.modules.contains(where: { $0.has(.answersInputs) }) else { return nil }
         modules = context.modules
     }
 
@@ -34,7 +34,8 @@ final class ListStage: Feature, GiveUpStage, VerdictStage {
     /// Makes an input's redirect bypass the duplicate filter, since each input needs its own row. The
     /// redirect also becomes its host's next fetch.
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
-        guard case .commit = verdict, attempt.rules?.reach == .listInput, var next = attempt.next,
+        guard case .commit = verdict, attempt.rules?.reach.carriesWork == true,
+            modules[attempt.module].has(.answersInputs), var next = attempt.next,
             next.isRedirect
         else { return verdict }
         var work = next.request.work ?? RequestWork()

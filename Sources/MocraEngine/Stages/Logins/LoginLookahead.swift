@@ -24,7 +24,7 @@ struct LoginLookahead {
     /// - Parameter traits: Those of the probe that the redirect would get.
     func isWorthwhile(for response: borrowing Response, _ traits: RequestWork.Traits) -> Bool {
         let page = attempt.page
-        guard context.modules[attempt.module].isSiteCrawl, page.request.method == "GET",
+        guard context.modules[attempt.module].has(.writesRedirects), page.request.method == "GET",
             !page.request.has(.loginProbe), let target = response.redirectTarget
         else { return false }
         let isSuspect = traits.contains(.loginProbe)

@@ -49,7 +49,7 @@ final class LoginWatch: Sendable {
         (self.modules, self.marks) = (modules, marks)
         isWatched = zip(modules, hasSession).map { module, hasSession in
             // An input of a list ends with its row. See `SuppliedSessionStage`.
-            !module.isList && Self.beginsSignedIn(module) || hasSession && !module.listsPages
+            !module.has(.answersInputs) && Self.beginsSignedIn(module) || hasSession && !module.listsPages
         }
     }
 

@@ -35,7 +35,8 @@ final class Logins: Feature, HeaderStage {
     func report(to progress: inout RunProgress) {
         // Without dead letters, the logged-out pages have been requeued, so the warning is obsolete. A list
         // keeps it, because its inputs get rows instead of dead letters.
-        guard context.store != nil, progress.ledger.dead == 0, !context.modules.contains(where: \.isList)
+        guard context.store != nil, progress.ledger.dead == 0,
+            !context.modules.contains(where: { $0.has(.answersInputs) })
         else { return }
         progress.counters.warnings.remove(code: "login_required")
     }

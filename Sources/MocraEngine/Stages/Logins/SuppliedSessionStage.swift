@@ -16,14 +16,15 @@ final class SuppliedSessionStage: Feature, ResponseStage {
     func addStages(to pipeline: Pipeline) { pipeline.response.append(self) }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-        let (isList, source) = (modules[attempt.module].isList, response.redirectChain.first ?? response.url)
+        let isInput: Bool = modules[attempt.module].has(.answersInputs)
+        let source: WebURL = response.redirectChain.first ?? response.url
         // Other sites never had the session.
-        guard hasSession[attempt.module], isList || attempt.isInScope else { return .next }
+        guard hasSession[attempt.module], isInput || attempt.isInScope else { return .next }
         if response.status == 401, source.origin == response.url.origin {
             attempt.gaps.add(
                 CrawlWarning("session_refused", example: source.href))
         }
-        guard isList, !LoginForm.isLoginURL(source), !LoginForm.isLogoutURL(source),
+        guard isInput, !LoginForm.isLoginURL(source), !LoginForm.isLogoutURL(source),
             let field = LoginForm.passwordField(of: response),
             source != response.url || SessionInspector.postsElsewhere(field, from: source)
         else { return .next }

@@ -49,7 +49,7 @@ private final class TemporaryRedirectStage: ResponseStage, VerdictStage {
         attempt.next = next
         // A site crawl has written this redirect's item before.
         let module = context.modules[attempt.module]
-        guard known?.renewals ?? 0 > 0, module.listsPages, !module.isList else { return .next }
+        guard known?.renewals ?? 0 > 0, module.listsPages, !module.has(.answersInputs) else { return .next }
         // A link check's step has to record the new target.
         guard module.checksLinks else { return .end(.commit) }
         repeats[attempt.id] = true

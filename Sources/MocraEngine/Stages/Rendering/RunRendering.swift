@@ -41,7 +41,7 @@ final class RunRendering: Feature {
         let isExpected =
             download.render != .never
             || modules.contains { $0.nodes.contains { $0.rendering?.mode ?? .never != .never } }
-        guard isExpected || !modules.allSatisfy(\.isSiteCrawl) else { return nil }
+        guard isExpected || !modules.allSatisfy({ $0.has(.followsPageLinks) }) else { return nil }
         let renderer = context.plan.fetchRouter.downloader(named: RenderJob.rendererName) as? any PageRenderer
         if isExpected, let reason = renderer.map(\.missingRequirement) ?? RenderJob.noRenderer {
             throw Self.failure(reason)

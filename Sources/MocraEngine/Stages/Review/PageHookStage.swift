@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// Applies the `PageHooks` of a step: follows refreshes, asks about redirects and reports refusals.
+/// Applies the `PageHooks` of a step: asks about redirects and reports refusals.
 final class PageHookStage: Feature, ResponseStage, SideResponseStage {
     /// Asks the step whether a redirect is followed.
     private final class RedirectFilter: ResponseStage {
@@ -15,13 +15,12 @@ final class PageHookStage: Feature, ResponseStage, SideResponseStage {
     }
 
     private let hooks: PageHooks
-    private let redirectsMax: Int
 
     init?(_ context: FeatureContext) {
         guard let hooks = context.modules.lazy.compactMap({ $0.nodes[0].rules?.hooks }).first else {
             return nil
         }
-        (self.hooks, redirectsMax) = (hooks, context.retries.classifier.maxRedirects)
+        self.hooks = hooks
     }
 
     func addStages(to pipeline: Pipeline) {
@@ -35,7 +34,6 @@ final class PageHookStage: Feature, ResponseStage, SideResponseStage {
         if case .retry = attempt.decision {
             hooks.refused(response.url, response.status, response.retryAfterMs)
         }
-        if attempt.decision == .parse { attempt.followRefresh(of: response, redirectsMax: redirectsMax) }
         return .next
     }
 

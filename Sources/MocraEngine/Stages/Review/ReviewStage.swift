@@ -22,7 +22,7 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
             review.reportTruncation(&output, of: response, readsAllTypes: readsAll)
         }
         // The rest is about links.
-        guard !modules[module].isList else { return }
+        guard !modules[module].has(.ignoresLinks) else { return }
         if response.parent == nil, call.parses, !output.hasRequests, output.dispatches.isEmpty {
             suggestSitemap(&output, for: response, call)
         }
@@ -45,7 +45,7 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
 
     /// Whether a seed's directive keeps a site crawl from the links that it would follow.
     private func forbidsLinks(_ seed: borrowing Response, _ call: StepCall) -> Bool {
-        modules[call.module].isSiteCrawl && call.node == 0 && context.limits.frontier.maxDepth != 0
+        modules[call.module].has(.followsPageLinks) && call.node == 0 && context.limits.frontier.maxDepth != 0
             && !context.plan.isStanding && seed.isHTML && seed.robots.nofollow && seed.scan.links.count > 0
     }
 
@@ -86,7 +86,7 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
         guard let kind = record.error else { return nil }
         let page = attempt.entry.payload
         if let warning = SiteSitemap.warning(for: page.request, record) { return warning }
-        let (request, isMissing) = (page.request, record.status == 404 || record.status == 410)
+        let (request, isMissing) = (page.request, record.isMissing)
         // A counter finds the end of a list by running past it.
         if request.has(.guessed), isMissing || request.has(.expectsEnd) && kind == .http4xx { return nil }
         // Site crawls, lists and steps that carry work report the failure in an item.

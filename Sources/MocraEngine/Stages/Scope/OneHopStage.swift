@@ -63,7 +63,7 @@ final class OneHopStage: Feature, SendStage, ResponseStage, VerdictStage {
 
     private func isBeyondScope(_ attempt: Attempt) -> Bool {
         !attempt.page.isStart && (takesPages || attempt.page.nodeIndex == 0)
-            && context.modules[attempt.module].isSiteCrawl
+            && context.modules[attempt.module].has(.followsPageLinks)
             && !context.isInScope(attempt.url, module: attempt.module, isSeed: true)
     }
 }

@@ -20,7 +20,7 @@ final class BareDomainStage: Feature, GiveUpStage {
             if failure.kind == .dns { return .restate(Self.refusal) }
         }
         guard let url = page.request.sentURL.fallback(after: failure),
-            !url.isSecure || context.modules[attempt.module].isList
+            !url.isSecure || context.modules[attempt.module].has(.answersInputs)
                 || context.isInScope(url, module: attempt.module, isSeed: true)
         else { return nil }
         let afterRefusal: Bool = page.request.has(.afterRefusal) || !page.request.url.isSecure

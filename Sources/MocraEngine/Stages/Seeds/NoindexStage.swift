@@ -1,10 +1,9 @@
 import MocraFastPath
 import Synchronization
 
-/// Gives items despite `noindex` to what the user has named: seeds, inputs, and the pages of a host whose
-/// seed and root page both have that directive, as a preview's do. Under a purpose, the directive holds.
+/// Gives items despite `noindex` to what the user has named: seeds, inputs and `NoindexSections`.
 final class NoindexStage: Feature, ResponseStage {
-    /// Set once any host has its own mark.
+    /// Set once any section has its own mark.
     private static let anyMark: String = "noindex"
     private static let hopsMax: Int = 4
     private static let rootBytesMax: Int = 1 << 20
@@ -12,18 +11,17 @@ final class NoindexStage: Feature, ResponseStage {
     private let context: FeatureContext
     /// By module.
     private let applies: [Bool]
-    private let hasHosts: Atomic<Bool>
-    /// The marks of the hosts whose root page was requested, and whether that is still in flight.
+    private let hasSections: Atomic<Bool>
+    /// The hosts whose root page was requested, and whether that is still in flight.
     private let checks: Mutex<RecentTable<Bool>> = Mutex(RecentTable(generationMax: 4_096))
 
     init?(_ context: FeatureContext) {
-        let usage = context.plan.configuration.usage
         applies = context.modules.map {
-            ($0.isSiteCrawl || $0.isList) && !$0.keepsNoindex && $0.purposes(under: usage).isEmpty
+            $0.frees(.keepsNoindexSeeds, under: context.plan.configuration.usage)
         }
         guard applies.contains(true) else { return nil }
         self.context = context
-        hasHosts = Atomic(context.marks.contains(Self.anyMark))
+        hasSections = Atomic(context.marks.contains(Self.anyMark))
     }
 
     func addStages(to pipeline: Pipeline) { pipeline.document.append(self) }
@@ -31,44 +29,40 @@ final class NoindexStage: Feature, ResponseStage {
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         guard applies[attempt.module], attempt.decision == .parse else { return .next }
         guard attempt.page.isStart else {
-            guard hasHosts.load(ordering: .relaxed) else { return .next }
+            guard hasSections.load(ordering: .relaxed) else { return .next }
             if isBeingChecked(attempt.url) { return .wait }
-            attempt.notes[flag: .keepsNoindex] = context.marks.contains(Self.mark(of: attempt.url))
+            attempt.notes[flag: .keepsNoindex] = isFreed(attempt.url)
             return .next
         }
         attempt.notes[flag: .keepsNoindex] = true
         let module = context.modules[attempt.module]
-        guard module.isSiteCrawl, !module.isOpenCrawl, attempt.page.nodeIndex == 0, attempt.next == nil,
-            Self.forbidsIndexing(response)
+        guard module.has(.keepsNoindexSections), !module.isOpenCrawl, attempt.page.nodeIndex == 0,
+            attempt.next == nil, NoindexSections.forbidsIndexing(response)
         else { return .next }
         attempt.notes[flag: .isNoindexSeed] = true
-        if ([attempt.url] + response.redirectChain).contains(where: { Self.isRoot($0, of: attempt.url) }) {
-            remember(attempt.url)
-            return .next
-        }
         guard context.limits.frontier.maxDepth != 0,
-            response.isHTML || SiteSitemap.listFormat(of: response) != nil,
-            !context.marks.contains(Self.mark(of: attempt.url))
+            response.isHTML || SiteSitemap.listFormat(of: response) != nil
         else { return .next }
-        hasHosts.store(true, ordering: .relaxed)
-        return .wait
+        if let section = NoindexSections.freed(by: response) { remember(section) }
+        hasSections.store(true, ordering: .relaxed)
+        return context.marks.contains(NoindexSections.host(of: attempt.url)) ? .next : .wait
     }
 
     func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
         // The receive buffers are too few to hold during the host's delay.
         response = Response(response.download.owned(), pending: attempt.page, replacing: response)
-        let key = Self.mark(of: attempt.url)[...].stableHash
+        let host: String = NoindexSections.host(of: attempt.url)
+        let key: UInt64 = host[...].stableHash
         if attempt.page.isStart, claimCheck(key) {
-            if await rootForbidsIndexing(attempt) { remember(attempt.url) }
+            if await rootForbidsIndexing(attempt) { remember(host) }
             checks.withLock { $0.update(key, default: false) { $0 = false } }
         }
         while isBeingChecked(attempt.url), !attempt.services.isClosing {
             // Only a closing lane cancels the sleep.
             try? await Task.sleep(for: .milliseconds(20))
         }
-        let isKept = context.marks.contains(Self.mark(of: attempt.url))
-        if !isKept, await attempt.services.dismissesWaitingPages() { return .putBack() }
-        attempt.notes[flag: .keepsNoindex] = attempt.page.isStart || isKept
+        if !context.marks.contains(host), await attempt.services.dismissesWaitingPages() { return .putBack() }
+        attempt.notes[flag: .keepsNoindex] = attempt.page.isStart || isFreed(attempt.url)
         return nil
     }
 
@@ -76,26 +70,13 @@ final class NoindexStage: Feature, ResponseStage {
         guard var url = try? WebURL("/", base: attempt.url) else { return false }
         for _ in 0..<Self.hopsMax {
             guard url != attempt.url else { return true }
-            // An include pattern chooses the pages to crawl, and the root is none of them.
-            let href = url.href
-            guard url.host == attempt.url.host,
-                context.urlRules.links.filter.current?.match(href.utf8.span, onlyExcludes: true).exclude
-                    == nil
-            else { return false }
+            guard url.host == attempt.url.host, !context.excludes(url) else { return false }
             let page = PendingRequest(request: Request(url), moduleIndex: attempt.module, nodeIndex: 0)
-            var request = attempt.services.request(for: page)
-            request.bodyBytesMax = Self.rootBytesMax
             guard
-                let answer = try? await attempt.services.fetch(
-                    Subrequest(request, for: page.request, of: attempt.module, .navigation))
+                let root = await attempt.probe(
+                    page, bytesMax: Self.rootBytesMax, context.politeness.pageRobots[attempt.module])
             else { return false }
-            let root = Response(
-                Download(answer), pending: page, depth: 0, fetchMs: 0, fetchedAt: .now(),
-                robotsPolicy: context.politeness.pageRobots[attempt.module])
-            guard let target = root.redirectTarget ?? PageForward.target(ofStub: root) else {
-                // Many public sites have the `meta` element on their error pages.
-                return (root.isSuccess || root.header("x-robots-tag") != nil) && Self.forbidsIndexing(root)
-            }
+            guard let target = root.onlyTarget else { return NoindexSections.isFreed(byRoot: root) }
             url = target
         }
         return false
@@ -109,35 +90,17 @@ final class NoindexStage: Feature, ResponseStage {
     }
 
     private func isBeingChecked(_ url: WebURL) -> Bool {
-        let key = Self.mark(of: url)[...].stableHash
+        let key: UInt64 = NoindexSections.host(of: url)[...].stableHash
         return checks.withLock { $0[key] == true }
     }
 
-    private func remember(_ url: WebURL) {
+    private func isFreed(_ url: WebURL) -> Bool {
+        NoindexSections.all(around: url).contains { context.marks.contains($0) }
+    }
+
+    private func remember(_ section: String) {
         context.marks.insert(Self.anyMark)
-        context.marks.insert(Self.mark(of: url))
-        hasHosts.store(true, ordering: .relaxed)
-    }
-
-    /// A large page is scanned on the loop only if it has the word.
-    private static func forbidsIndexing(_ response: borrowing Response) -> Bool {
-        let mayHave =
-            response.bodyBytes < ParserPool.bodyBytesMin || response.header("x-robots-tag") != nil
-            || response.withBody { body in
-                unsafe body.withUnsafeBytes {
-                    unsafe Span<UInt8>(_unsafeBytes: $0).extracting(first: ParserPool.bodyBytesMin)
-                        .contains(ignoringCase: "noindex")
-                }
-            }
-        return mayHave && response.robots.forbidsIndexing(at: response.fetchedAt)
-    }
-
-    private static func isRoot(_ url: WebURL, of page: WebURL) -> Bool {
-        url.requestTarget == "/" && mark(of: url) == mark(of: page)
-    }
-
-    private static func mark(of url: WebURL) -> String {
-        "noindex \(url.host.dropFirst(url.host.hasPrefix("www.") ? 4 : 0))"
+        context.marks.insert(section)
     }
 }
 

@@ -15,7 +15,9 @@ struct StoredChoice: Sendable {
     /// Nil for a response whose cookies all count: that of a seed, a login or a module's own request, and a
     /// redirect that asks for its page again.
     init?(_ response: borrowing Response, of module: CompiledModule) {
-        guard let parent = response.parent, module.listsPages, !module.isList, response.request.isSafe else {
+        guard let parent = response.parent, module.listsPages, !module.has(.ignoresLinks),
+            response.request.isSafe
+        else {
             return nil
         }
         let target: WebURL? = response.redirectTarget

@@ -9,13 +9,13 @@ enum ResponseLook: Sendable, Equatable {
     case redirect(String, isTemporary: Bool)
     case failure(Int)
 
-    /// Larger pages are no notices, and their text is not compared.
-    static let bodyBytesMax: Int = 128 << 10
     private static let noticeBytesMax: Int = 16 << 10
 
     init(_ response: borrowing Response) {
         let status = response.status
-        if let target = response.redirectTarget {
+        if status < 300, response.bodyBytes <= Self.noticeBytesMax, Self.isNotice(response) {
+            self = .cookieNotice
+        } else if let target = response.onlyTarget {
             let query = target.query.map { PercentEncoding.decoded($0) } ?? ""
             let isReturn = query.contains(response.url.path) || SessionIDs.mayOccur(in: target)
             let name = "\(target.origin)\(target.path.prefix { $0 != ";" })?\(isReturn ? "" : query)"
@@ -23,8 +23,7 @@ enum ResponseLook: Sendable, Equatable {
         } else if status >= 400 {
             self = .failure(status)
         } else {
-            self =
-                response.bodyBytes <= Self.noticeBytesMax && Self.isNotice(response) ? .cookieNotice : .page
+            self = .page
         }
     }
 
@@ -33,17 +32,6 @@ enum ResponseLook: Sendable, Equatable {
         guard case .redirect(let target, isTemporary: true) = self else { return self == .cookieNotice }
         return target.dropFirst(url.origin.count).lowercased().contains("cookie")
             && !url.requestTarget.lowercased().contains("cookie")
-    }
-
-    /// Hashes of a page's words, and of its words and numbers.
-    static func text(of response: borrowing Response) -> (words: UInt64, all: UInt64) {
-        // The words of its own URL would be left out.
-        let root = (try? WebURL("/", base: response.url)) ?? response.url
-        let text = response.withBody { body in
-            unsafe body.withUnsafeBytes { unsafe PageText($0.bindMemory(to: UInt8.self).span, of: root) }
-        }
-        let words = text.pieces.reduce(UInt64(0)) { ($0 ^ UInt64($1.whole)) &* 0x100_0000_01B3 }
-        return (words, words &+ UInt64(text.figures))
     }
 
     private static func isNotice(_ response: borrowing Response) -> Bool {

@@ -16,11 +16,10 @@ struct ShortcutMachine: Sendable {
 
     /// A page that has ended with a symptom.
     struct Suspect: Sendable {
-        var page: PendingRequest
-        var depth: Int
-        var signature: UInt64 = 0
+        var ended: EndedPage
+        var signature: UInt64
         /// Empty once its failure has passed by itself.
-        var shortcuts: Shortcut = []
+        var shortcuts: Shortcut
     }
 
     enum Action: Sendable {
@@ -51,32 +50,12 @@ struct ShortcutMachine: Sendable {
     private var doubts: [Doubt] = []
     private var vainTests: Int = 0
     private var isTesting: Bool = false
-    /// The latest successful pages, if they have one size, and the hash of their text. The first has none.
-    private var run: (bytes: Int, text: UInt64?, pages: [Suspect]) = (-1, nil, [])
 
     init() {}
 
     // MARK: Events
 
-    /// Returns whether the page before had the same size. Only then is its text worth a hash.
-    mutating func succeeded(_ page: Suspect, bytes: Int) -> Bool {
-        guard bytes != run.bytes else { return true }
-        run = (bytes, nil, [page])
-        return false
-    }
-
-    /// Returns whether the page before had the same text. Both are then suspects for this symptom.
-    mutating func read(_ page: Suspect, as symptom: Symptom) -> Bool {
-        guard run.text == symptom.signature else {
-            run.pages = (run.text == nil ? run.pages : []) + [page]
-            run.text = symptom.signature
-            return false
-        }
-        for earlier in exchange(&run.pages, with: []) { suspect(earlier, of: symptom) }
-        return true
-    }
-
-    mutating func saw(_ symptom: Symptom, on page: Suspect) -> Action {
+    mutating func saw(_ symptom: Symptom, on page: EndedPage) -> Action {
         guard vainTests < Self.vainTestsMax else { return .accept }
         var doubt =
             doubts.first { $0.signature == symptom.signature }
@@ -124,14 +103,12 @@ struct ShortcutMachine: Sendable {
         return due
     }
 
-    private mutating func suspect(_ page: Suspect, of symptom: Symptom) {
-        guard !suspects.contains(where: { $0.page.request.url == page.page.request.url }),
+    mutating func suspect(_ page: EndedPage, of symptom: Symptom) {
+        guard !suspects.contains(where: { $0.ended.url == page.url }),
             doubts.first(where: { $0.signature == symptom.signature })?.dueAt != 0
         else { return }
-        var page = page
-        page.signature = symptom.signature
-        page.shortcuts = symptom.shortcuts
-        suspects = suspects.suffix(Self.suspectsMax - 1) + [page]
+        let suspect = Suspect(ended: page, signature: symptom.signature, shortcuts: symptom.shortcuts)
+        suspects = suspects.suffix(Self.suspectsMax - 1) + [suspect]
         isChanged = true
     }
 
@@ -149,15 +126,8 @@ struct ShortcutMachine: Sendable {
         }
         for _ in 0..<(try reader.count()) {
             let (signature, shortcuts) = (try reader.sortable64(), Shortcut(rawValue: try reader.byte()))
-            let (name, step, encoded) = (try reader.text(), try reader.text(), try reader.blob())
-            let row = unsafe try FrontierRow(encoded.span.bytes)
-            guard let module = modules.firstIndex(where: { $0.name == name }),
-                let node = modules[module].nodeIndex(NodeKey(step))
-            else { continue }
-            let page = PendingRequest(
-                request: row.request, moduleIndex: module, nodeIndex: node, parent: row.parent,
-                redirectChain: row.redirectChain, laps: row.laps)
-            suspects.append(Suspect(page: page, depth: row.depth, signature: signature, shortcuts: shortcuts))
+            guard let ended = try EndedPage(&reader, modules) else { continue }
+            suspects.append(Suspect(ended: ended, signature: signature, shortcuts: shortcuts))
         }
     }
 
@@ -173,17 +143,9 @@ struct ShortcutMachine: Sendable {
         }
         writer.number(suspects.count)
         for suspect in suspects {
-            let (page, module) = (suspect.page, modules[suspect.page.moduleIndex])
             writer.sortable(suspect.signature)
             writer.byte(suspect.shortcuts.rawValue)
-            writer.text(module.name)
-            writer.text(module.nodes[page.nodeIndex].key.name)
-            var row = RowWriter()
-            FrontierRow(
-                node: 0, depth: suspect.depth, priority: 0, request: page.request, parent: page.parent,
-                redirectChain: page.redirectChain, laps: page.laps
-            ).write(to: &row)
-            writer.blob(row.bytes)
+            suspect.ended.write(to: &writer, modules)
         }
         return writer.bytes
     }

@@ -6,7 +6,7 @@ import MocraFastPath
 final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
     private typealias Symptom = ShortcutMachine.Symptom
 
-    /// How many pages must fail alike, or end at one page, before anything but a changed link is suspected.
+    /// How many pages must fail alike, or redirect to one URL, before anything but a changed link is suspected.
     private static let collapseMin: UInt8 = 3
     private static let noticeSignature: UInt64 = 1
     private static let repeatsMax: Int = 4
@@ -70,7 +70,27 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
         guard let symptom = attempt.notes[.symptom] else {
             preconditionFailure("a page without a symptom waits")
         }
-        let (site, page) = (attempt.url.domainKey, Self.suspect(attempt))
+        return await resolve(symptom, &response, attempt)
+    }
+
+    /// Tests whether the page's shortcuts are why it repeats earlier ones. Nil if they are not.
+    func test(
+        collapseInto signature: UInt64, of earlier: [(page: EndedPage, shortcuts: Shortcut)],
+        _ response: inout Response, _ attempt: Attempt
+    ) async -> Verdict? {
+        guard let shortcuts = attempt.notes[.shortcutsTaken] else { return nil }
+        sites.update(attempt.url.domainKey) { machine in
+            for (page, taken) in earlier where !taken.isEmpty {
+                machine.suspect(page, of: Symptom(signature: signature, shortcuts: taken, needed: 1))
+            }
+        }
+        return await resolve(
+            Symptom(signature: signature, shortcuts: shortcuts, needed: 1), &response, attempt)
+    }
+
+    private func resolve(_ symptom: Symptom, _ response: inout Response, _ attempt: Attempt) async -> Verdict?
+    {
+        let (site, page) = (attempt.url.domainKey, EndedPage(attempt))
         while lost[site].isDisjoint(with: symptom.shortcuts) {
             let action = sites.update(site) { $0.saw(symptom, on: page) }
             if action == .accept { return accept(attempt) }
@@ -108,7 +128,7 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
             return (due, exchange(&machine.isChanged, with: false))
         }
         guard isChanged || !suspects.isEmpty else { return verdict }
-        attempt.requeued += suspects.map { (asBrowser($0.page, isAgain: true), $0.depth) }
+        attempt.requeued += suspects.map { (asBrowser($0.ended.page, isAgain: true), $0.ended.depth) }
         attempt.changes.append { [sites, lost] batch, _ in
             sites.write(site, &batch)
             lost.write(site, &batch)
@@ -166,23 +186,12 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
         case .redirect(let target, let isTemporary)
         where !cookies.isChoice && (isTemporary || shortcuts.contains(.sessionID)):
             return Symptom(signature: target[...].stableHash, shortcuts: shortcuts, needed: needed)
-        case .page: return repetition(in: response, attempt, shortcuts)
+        case .page where !attempt.page.isStart:
+            // `SamePages` notices if it repeats other pages.
+            attempt.notes[.shortcutsTaken] = shortcuts
+            return nil
         default: return nil
         }
-    }
-
-    /// The symptom of the third page in a row with one text.
-    private func repetition(in response: borrowing Response, _ attempt: Attempt, _ shortcuts: Shortcut)
-        -> Symptom?
-    {
-        let (site, bytes, page) = (attempt.url.domainKey, response.bodyBytes, Self.suspect(attempt))
-        guard bytes <= ResponseLook.bodyBytesMax, !attempt.page.isStart, response.isHTML,
-            sites.update(site, { $0.succeeded(page, bytes: bytes) }),
-            // All routes of an application have one shell.
-            StubPage(response)?.hasScript != true
-        else { return nil }
-        let symptom = Symptom(signature: ResponseLook.text(of: response).all, shortcuts: shortcuts, needed: 1)
-        return sites.update(site) { $0.read(page, as: symptom) } ? symptom : nil
     }
 
     /// Records the cookies that a response sets.
@@ -195,7 +204,7 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
         let (page, module) = (attempt.page, modules[attempt.module])
         guard context.sessions.mayOmitCookies(module: attempt.module), page.request.mayCarryCookies,
             attempt.sent?.headers.contains(where: \.isCookie) == false,
-            module.isList || context.isInScope(attempt.url, module: attempt.module, isSeed: true)
+            module.has(.answersInputs) || context.isInScope(attempt.url, module: attempt.module, isSeed: true)
         else { return (false, false) }
         // The request has left before the site lost the shortcut.
         if lost.contains(.cookies, at: attempt.url) {
@@ -212,7 +221,7 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
                 found.append(OfferedCookies.Offer(url: attempt.url, field: value, isForAll: isForAll))
             }
         }
-        let isStored = !module.isOpenCrawl && !module.isList
+        let isStored = !module.isOpenCrawl && !module.has(.expectsBadSites)
         let choice: StoredChoice? = found.isEmpty ? nil : StoredChoice(response, of: module)
         return sites.update(attempt.url.domainKey) { [found] machine in
             var isChoice = false
@@ -234,20 +243,17 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
     private func test(_ symptom: Symptom, against response: borrowing Response, _ attempt: Attempt) async
         -> Bool?
     {
-        var page = asBrowser(attempt.entry.payload)
-        page.request.responseCache = .never
+        let page = asBrowser(attempt.entry.payload)
         let url = page.request.url
         guard url == attempt.url || context.isInScope(url, module: attempt.module, isSeed: false) else {
             return false
         }
-        var request = attempt.services.request(for: page)
-        request.bodyBytesMax = 2 * ResponseLook.bodyBytesMax
+        var field: String?
         if symptom.shortcuts.contains(.cookies) {
-            let field = sites.update(url.domainKey) { [page] in $0.cookies.field(for: page, at: .now()) }
+            field = sites.update(url.domainKey) { $0.cookies.field(for: page, at: .now()) }
             guard field != nil || url != attempt.url else { return nil }
-            if let field { request.headers.append(HeaderField("Cookie", field)) }
         }
-        return await differs(from: response, request, of: page, attempt)
+        return await differs(from: response, page, cookies: field, attempt)
     }
 
     /// Repeats the request without cookies, since a site's refusals may have ended just before the test.
@@ -257,27 +263,19 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
         guard symptom.shortcuts.contains(.cookies), symptom.isExplainedByOne,
             symptom.signature != Self.noticeSignature
         else { return false }
-        var page = attempt.entry.payload
-        page.place = nil
-        page.request.responseCache = .never
-        var request = attempt.services.request(for: page)
-        request.bodyBytesMax = 2 * ResponseLook.bodyBytesMax
-        return await differs(from: response, request, of: page, attempt) == true
+        return await differs(from: response, attempt.entry.payload, cookies: nil, attempt) == true
     }
 
     private func differs(
-        from response: borrowing Response, _ request: FetchRequest, of page: PendingRequest,
-        _ attempt: Attempt
+        from response: borrowing Response, _ page: PendingRequest, cookies: String?, _ attempt: Attempt
     ) async -> Bool? {
-        guard
-            let answer = try? await attempt.services.fetch(
-                Subrequest(request, for: page.request, of: attempt.module, .navigation))
+        guard let other = await attempt.probe(page, bytesMax: SamePageProbes.bodyBytesMax, cookies: cookies)
         else { return nil }
-        let other = Response(Download(answer), pending: page, depth: 0, fetchMs: 0, fetchedAt: .now())
         switch (ResponseLook(response), ResponseLook(other)) {
         case (_, .failure(let status)): return status == 429 || status > 500 ? nil : false
         case (.page, .page):
-            return ResponseLook.text(of: response).words != ResponseLook.text(of: other).words
+            // The links of the other response may have a session id.
+            return PageLikeness(response).text != PageLikeness(other).text
         case (let first, let second): return first != second
         }
     }
@@ -285,7 +283,11 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
     /// Lets a response count although it has a symptom.
     private func accept(_ attempt: Attempt) -> Verdict? {
         if attempt.notes[.symptom]?.signature == Self.noticeSignature {
-            attempt.gaps.add(.cookieGate(attempt.url))
+            attempt.gaps.add(
+                CrawlWarning(
+                    CrawlWarning.standInCode, subject: String(attempt.url.host), example: attempt.url.href,
+                    cause: "pages ask for cookies, although they get those that their site sets",
+                    remedy: "pass the cookies of a browser with --cookie-file, or use --render auto"))
         }
         return nil
     }
@@ -333,10 +335,6 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
         let url = page.request.url
         let mirror: Shortcut = written.origin == url.origin ? [] : .mirror
         return written.requestTarget == url.requestTarget ? mirror : mirror.union(.sessionID)
-    }
-
-    private static func suspect(_ attempt: Attempt) -> ShortcutMachine.Suspect {
-        ShortcutMachine.Suspect(page: attempt.entry.payload, depth: attempt.entry.depth)
     }
 }
 

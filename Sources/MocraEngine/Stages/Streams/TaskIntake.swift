@@ -123,7 +123,7 @@ struct TaskIntake: Sendable {
         let input = ListInput(text, line: 0)
         guard input.isValid else { throw TaskError("url: \(input.problem)") }
         do {
-            return try module.isList
+            return try module.has(.answersInputs)
                 ? module.requests(for: [input])[0]
                 : module.requests(for: [input.seed])[0]
         } catch {

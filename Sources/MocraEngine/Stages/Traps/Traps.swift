@@ -2,9 +2,10 @@ import MocraFastPath
 
 /// Notices parts of a site that generate URLs without new content.
 final class Traps: Feature {
-    /// Nil without the trap guard, and if all modules are lists, which follow no links.
+    /// Nil without the trap guard, and if no module follows links.
     init?(_ context: FeatureContext) {
-        guard context.limits.frontier.guardsTraps, !context.modules.allSatisfy(\.isList) else { return nil }
+        guard context.limits.frontier.guardsTraps, !context.modules.allSatisfy({ $0.has(.ignoresLinks) })
+        else { return nil }
     }
 
     func addStages(to pipeline: Pipeline) {

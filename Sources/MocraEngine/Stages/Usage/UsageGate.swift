@@ -221,7 +221,7 @@ final class UsageGate: Feature, FetchStage, SendStage, ResponseStage, SideRespon
     /// to a step, and only if the origin does not reserve everything.
     func followsLinks(of attempt: Attempt, _ usage: OriginUsage) -> Bool {
         let module = context.modules[attempt.module]
-        return module.nodes[attempt.page.nodeIndex].type == ObjectIdentifier(SitePage.self) && !module.isList
+        return module.nodes[attempt.page.nodeIndex].type == ObjectIdentifier(SitePage.self)
             && !purposes[attempt.module].contains {
                 usage.robots.reservesEverything(for: $0) || usage.tdmRep.reservesEverything(for: $0)
             }

@@ -30,7 +30,9 @@ final class LossStage: Feature, VerdictStage {
         wantsItems = context.modules.map {
             !context.outputs.sinks.isEmpty && !$0.nodes.isEmpty && ($0.listsPages || $0.external != nil)
         }
-        expectsBadSites = context.modules.map { $0.nodes.isEmpty || $0.isList || $0.isOpenCrawl }
+        expectsBadSites = context.modules.map {
+            $0.nodes.isEmpty || $0.has(.expectsBadSites) || $0.isOpenCrawl
+        }
     }
 
     func addStages(to pipeline: Pipeline) { pipeline.verdict.append(self) }
@@ -43,22 +45,9 @@ final class LossStage: Feature, VerdictStage {
         {
             countRedirects(to: next.request.url, attempt) { $0.uncounted += 1 }
         }
+        countKind(of: attempt)
         if attempt.record.error != nil || attempt.notes[.standIn] != nil {
-            if isLost(attempt) {
-                let isStored: Bool =
-                    context.store != nil && attempt.record.isTransient && attempt.canRetryLater
-                attempt.ruleCounts.append(
-                    RuleCount(isStored ? .retryablePages : .lostPages, example: attempt.url.href))
-                if attempt.notes[.standIn] != nil, !attempt.page.redirectChain.isEmpty {
-                    countRedirects(to: attempt.url, attempt) { $0.isStandIn = true }
-                }
-            }
-            if let standIn = attempt.notes[.standIn], standIn != .loginPage,
-                200..<300 ~= attempt.record.status
-            {
-                attempt.ruleCounts.append(
-                    RuleCount(kind: .standIn, rule: "", matched: 1, example: attempt.url.href))
-            }
+            countFailure(of: attempt)
             // A row with an error is an item, but a module has made none of a stand-in.
             guard attempt.record.error == nil else { return verdict }
         }
@@ -85,6 +74,34 @@ final class LossStage: Feature, VerdictStage {
             progress.counters.rules.add(RuleCount(.hasPurpose))
         }
         if context.selectors.hasMatch == true { progress.counters.rules.add(RuleCount(.matchedSelectors)) }
+    }
+
+    /// Counts what must not pass for a page, or for a success.
+    private func countKind(of attempt: Attempt) {
+        let module: CompiledModule = context.modules[attempt.module]
+        if 200..<300 ~= attempt.record.status, !attempt.isSuccess(in: module) {
+            attempt.ruleCounts.append(RuleCount(.notPages))
+        }
+        // One that has failed counts like a page, both as lost and in the total.
+        guard attempt.page.nodeIndex != 0, attempt.record.error == nil || attempt.record.isMissing,
+            module.listsPages || attempt.readsSitemaps(in: module) || attempt.rules?.reach == .itemFile
+        else { return }
+        attempt.ruleCounts.append(RuleCount(.otherURLs))
+    }
+
+    @inline(never)
+    private func countFailure(of attempt: Attempt) {
+        let (standIn, href) = (attempt.notes[.standIn], attempt.url.href)
+        if let evidence = loss(of: attempt) {
+            attempt.ruleCounts.append(RuleCount(evidence, example: href))
+            if standIn != nil, !attempt.page.redirectChain.isEmpty {
+                countRedirects(to: attempt.url, attempt) { $0.isStandIn = true }
+            }
+        }
+        guard let standIn, standIn != .loginPage || !expectsBadSites[attempt.module],
+            200..<300 ~= attempt.record.status
+        else { return }
+        attempt.ruleCounts.append(RuleCount(kind: .standIn, rule: "", matched: 1, example: href))
     }
 
     private func note(_ evidence: RuleEvidence, _ isNoted: borrowing Atomic<Bool>, _ attempt: Attempt) {
@@ -119,25 +136,44 @@ final class LossStage: Feature, VerdictStage {
         attempt.ruleCounts.append(RuleCount(kind: .seedSite, rule: String(site), matched: 1))
     }
 
-    /// Whether a server error, a stand-in or an ended session has cost a page of the user's own sites.
-    private func isLost(_ attempt: Attempt) -> Bool {
+    /// What a failure has cost the user's own sites. Nil for nothing.
+    private func loss(of attempt: Attempt) -> RuleEvidence? {
+        let (module, record) = (context.modules[attempt.module], attempt.record)
+        let standIn: StandIn? = attempt.notes[.standIn]
         guard !expectsBadSites[attempt.module], attempt.next == nil, attempt.rules?.reach ?? .scope == .scope,
+            !record.isMissing, standIn != .loginPage,
             !attempt.isRetriedByStep(depthMax: context.limits.frontier.maxDepth),
-            attempt.page.request.node != SiteRobots.key,
-            context.isInScope(attempt.url, module: attempt.module, isSeed: true)
-        else { return false }
-        let module = context.modules[attempt.module]
+            attempt.page.request.node != SiteRobots.key
+        else { return nil }
+        if isPart(attempt) { return .lostParts }
+        guard context.isInScope(attempt.url, module: attempt.module, isSeed: true) else { return nil }
         // Without a scope, a module follows links to any site.
         if module.scope == .any, let parent = attempt.page.parent,
             Self.site(of: parent) != Self.site(of: attempt.url)
         {
-            return false
+            return nil
         }
-        if let standIn = attempt.notes[.standIn] { return standIn != .loginPage }
         // A step that makes an item of a failure means it as data.
-        guard module.listsPages || attempt.output.items.isEmpty else { return false }
-        if attempt.gaps.warnings.contains(where: { $0.code == "session_refused" }) { return true }
-        return attempt.record.error.map { $0.isTransient && $0 != .dns } == true
+        guard standIn != nil || module.listsPages || attempt.output.items.isEmpty else { return nil }
+        if standIn != nil || attempt.gaps.warnings.contains(where: { $0.code == "session_refused" })
+            || record.error.map({ $0.isTransient && $0 != .dns }) == true
+        {
+            let isStored: Bool = context.store != nil && record.isTransient && attempt.canRetryLater
+            return isStored ? .retryablePages : .lostPages
+        }
+        if case .withheld = attempt.reading { return .refusedPages }
+        return record.error == .protocol ? .refusedPages : nil
+    }
+
+    /// Whether the site itself has said that more lies behind the URL: it is a next page, or a listed sitemap.
+    private func isPart(_ attempt: Attempt) -> Bool {
+        let (page, codes) = (attempt.entry.payload, attempt.gaps.warnings.map(\.code))
+        guard !codes.contains("robots_unavailable"), attempt.record.error != .robots else { return false }
+        if SiteSitemap.isListed(page.request) || codes.contains("pagination_failed") { return true }
+        guard context.modules[attempt.module].has(.followsPageLinks), page.nodeIndex == 0,
+            let parent = page.parent
+        else { return attempt.notes[.standIn] != nil && page.request.has(.nextPage) }
+        return ListURL.isPage(page.redirectChain.first ?? attempt.url, ofListAt: parent)
     }
 
     private static func site(of url: WebURL) -> Substring { url.registrableDomain ?? url.host }

@@ -50,11 +50,12 @@ final class RuleStage: Feature, VerdictStage {
         }
         guard attempt.entry.depth == 0 || attempt.page.nodeIndex != 0 else { return verdict }
         let module = context.modules[attempt.module]
-        if attempt.page.isStart, attempt.page.nodeIndex == 0, module.isSiteCrawl, attempt.next == nil {
+        if attempt.page.isStart, attempt.page.nodeIndex == 0, module.has(.followsPageLinks),
+            attempt.next == nil
+        {
             countSeed(verdict, attempt)
         }
-        // The scrape API has warnings of its own.
-        if let step = module.nodeIndices[SiteSitemap.key], module.nodes[0].rules?.hooks == nil {
+        if let step = module.nodeIndices[SiteSitemap.key], !module.has(.reportsSitemaps) {
             countSitemaps(verdict, attempt, step: step)
         }
         return verdict

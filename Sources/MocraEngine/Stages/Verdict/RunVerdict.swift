@@ -17,7 +17,8 @@ package struct RunVerdict {
     }
 
     package var warnings: [CrawlWarning] {
-        let losses: [CrawlWarning] = summary.outcome == .completed ? [lostPages].compactMap(\.self) : []
+        let losses: [CrawlWarning] =
+            summary.outcome == .completed ? [lostPages].compactMap(\.self) + samePages : []
         guard rules[.uncounted].matched == 0 else { return losses }
         switch summary.outcome {
         case .completed: break
@@ -56,27 +57,52 @@ package struct RunVerdict {
     // MARK: Pages and items
 
     private var lostPages: CrawlWarning? {
-        var lost: RuleCount = rules[.retryablePages]
+        guard rules.all(.seedSite).count < Self.listSitesMin else { return nil }
+        let (parts, refused) = (rules[.lostParts], rules[.refusedPages])
+        var lost: RuleCount = parts
+        lost.add(rules[.retryablePages])
         lost.add(rules[.lostPages])
-        let total: Int = summary.ledger.done + summary.ledger.dead
-        guard lost.matched >= Self.lostPagesMin, lost.matched * 10 >= total,
-            rules.all(.seedSite).count < Self.listSitesMin
-        else { return nil }
+        let total: Int = summary.ledger.done + summary.ledger.dead - rules[.otherURLs].matched
+        let isLost: Bool = lost.matched >= Self.lostPagesMin && lost.matched * 10 >= total
+        var cause: String = "were lost to server errors, stand-ins or an ended session"
+        var remedy: String? = rules[.lostPages].matched == 0 ? nil : "remove the cause, and crawl again"
+        if refused.matched >= Self.lostPagesMin, (refused.matched + lost.matched) * 2 > total {
+            lost.add(refused)
+            cause = "were refused by their site, or failed"
+            remedy = "see the statuses and errors in the summary; the site may want a login or a payment"
+        } else if !isLost {
+            guard parts.matched > 0 else { return nil }
+            lost = parts
+            cause = "were next pages or parts of a sitemap, and have failed with all that they lead to"
+            remedy = "inspect the example with mocra fetch, and resume with --retry-failed once it works"
+        }
         return CrawlWarning(
             "pages_lost", count: lost.matched, example: lost.example,
-            cause: "of \(HumanText.count(total, "URL")), these were lost to server errors, stand-ins or an"
-                + " ended session",
-            remedy: rules[.lostPages].matched == 0 ? nil : "remove the cause, and crawl again")
+            cause: "of \(HumanText.count(total, "page")), these \(cause)", remedy: remedy)
+    }
+
+    /// The hosts whose pages are mostly one notice, although no test has shown it to be a stand-in.
+    private var samePages: [CrawlWarning] {
+        rules.all(.samePage).filter {
+            $0.rule != RuleCounts.overflow && $0.matched >= CommonEndMachine.inputsMin
+                && $0.matched > $0.refused
+        }.map {
+            CrawlWarning(
+                "same_result", subject: $0.rule, count: $0.matched, example: $0.example,
+                cause: "most pages of this host are one short page without its links",
+                remedy: "look at the example; if it is a notice, crawl again once the site serves its pages")
+        }
     }
 
     private var missingItems: CrawlWarning? {
         let standIns: RuleCount = rules[.standIn, ""]
-        if standIns.matched > 0, standIns.matched >= summary.statusClasses[2],
+        if standIns.matched > 0, max(standIns.matched, rules[.notPages].matched) >= summary.statusClasses[2],
             summary.progress.changes?.notModified ?? 0 == 0
         {
             return CrawlWarning(
                 "no_items", count: standIns.matched, example: standIns.example,
-                cause: "every page that arrived was a stand-in", remedy: "see the warning stand_in")
+                cause: "every page that arrived was a stand-in",
+                remedy: "see the rows or the warning stand_in")
         }
         let pages: RuleCount = rules[.readPages]
         guard pages.matched > 0, !mayBeEmpty else { return nil }

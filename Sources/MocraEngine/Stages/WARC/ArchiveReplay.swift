@@ -196,10 +196,15 @@ public struct ArchiveReplay: Sendable {
         }
         let originals = survey.originals
         var number = 0
+        var sections = ReplayedSections(module, usage)
         for source in sources {
             var answers = try ArchivedAnswers(path: source.path, blockBytesMax: ArchivedAnswers.blockBytesMax)
             while let answer = try answers.next() {
                 number += 1
+                let keepsNoindex: Bool = sections.keepsNoindex(answer, policy(answer.crawl)) {
+                    // A page reports an original that cannot be read.
+                    try? ArchivedResponse(answer.record, originals: originals)
+                }
                 guard isPage(answer), survey.captures?.contains(answer, number: number) ?? true else {
                     continue
                 }
@@ -209,7 +214,8 @@ public struct ArchiveReplay: Sendable {
                 }
                 let page = Window.Page { [selectors = window.selectors] in
                     try await replay(
-                        answer, in: source, ArchivedResponse(answer.record, originals: originals), selectors)
+                        answer, in: source, ArchivedResponse(answer.record, originals: originals), selectors,
+                        keepsNoindex: keepsNoindex)
                 }
                 try await window.add(page, bytes: answer.record.blockBytes)
             }
@@ -230,10 +236,11 @@ public struct ArchiveReplay: Sendable {
         var window = window(to: sinks)
         defer { window.cancel() }
         var recent = RecentOriginals()
+        var sections = ReplayedSections(module, usage)
         for source in sources {
             let problem: String?
             do {
-                problem = try await stream(source, &recent, &window)
+                problem = try await stream(source, &recent, &sections, &window)
             } catch let error as WARCError {
                 problem = error.description
             }
@@ -246,13 +253,19 @@ public struct ArchiveReplay: Sendable {
     }
 
     /// Returns why the archive was not read to its end, or nil.
-    private func stream(_ source: ArchiveSource, _ recent: inout RecentOriginals, _ window: inout Window)
+    private func stream(
+        _ source: ArchiveSource, _ recent: inout RecentOriginals, _ sections: inout ReplayedSections,
+        _ window: inout Window
+    )
         async throws -> String?
     {
         let input = try source.open()
         var answers = try ArchivedAnswers(source, input)
         while let answer = try answers.next() {
             recent.add(answer.record)
+            let keepsNoindex: Bool = sections.keepsNoindex(answer, policy(answer.crawl)) {
+                recent.payload(of: answer.record).map { ArchivedResponse(answer.record, payload: $0) }
+            }
             guard isPage(answer) else { continue }
             guard let payload = recent.payload(of: answer.record) else {
                 window.summary.warningTable.add(.revisitUnresolved(answer.record.url))
@@ -260,7 +273,8 @@ public struct ArchiveReplay: Sendable {
             }
             let page = Window.Page { [selectors = window.selectors] in
                 try await replay(
-                    answer, in: source, ArchivedResponse(answer.record, payload: payload), selectors)
+                    answer, in: source, ArchivedResponse(answer.record, payload: payload), selectors,
+                    keepsNoindex: keepsNoindex)
             }
             try await window.add(page, bytes: payload.blockBytes)
         }
@@ -345,7 +359,7 @@ public struct ArchiveReplay: Sendable {
 
     private func replay(
         _ answer: ArchivedAnswers.Answer, in source: ArchiveSource, _ stored: ArchivedResponse,
-        _ selectors: SelectorWatch
+        _ selectors: SelectorWatch, keepsNoindex: Bool
     )
         async throws -> (items: ItemBatch, summary: Summary)
     {
@@ -357,7 +371,8 @@ public struct ArchiveReplay: Sendable {
             guard !purposes.isEmpty,
                 let reason = OriginUsage().preferences(for: url, Download(response)).reason(against: purposes)
             else {
-                let items = try await items(of: answer, url, response, selectors, &summary)
+                let items = try await items(
+                    of: answer, url, response, selectors, keepsNoindex: keepsNoindex, &summary)
                 return (namesRecords ? RecordFields(of: answer, in: source).added(to: items) : items, summary)
             }
             summary.warningTable.add(
@@ -374,7 +389,7 @@ public struct ArchiveReplay: Sendable {
     /// Passes an archived response to its step, and returns the items.
     private func items(
         of answer: ArchivedAnswers.Answer, _ url: WebURL, _ stored: OwnedAnswer, _ selectors: SelectorWatch,
-        _ summary: inout Summary
+        keepsNoindex: Bool, _ summary: inout Summary
     ) async throws(OutputFailure) -> ItemBatch {
         let facts = answer.facts ?? ArchivedFacts()
         var turn: ArchivedFacts.Turn = answer.facts?.turn ?? (200..<300 ~= stored.status ? .parse : .status)
@@ -399,15 +414,16 @@ public struct ArchiveReplay: Sendable {
             fetchedAt: fetchedAt, robotsPolicy: policy(answer.crawl))
         response.failure = facts.failure
         response.expectsTree = turn == .parse && node.traits.contains(.readsTree)
-        if module.listsPages, response.failure == nil, let standIn = StandIn(response) {
-            response.failure = standIn.failure
-            turn = .status
-            if let warning = standIn.warning(for: url) { summary.warningTable.add(warning) }
+        if module.listsPages, response.failure == nil {
+            let reading = ResponseReading(response, nodeIndex == 0 ? module.policies : [])
+            if response.adopt(reading, in: module) { turn = .status }
+            if let warning = reading.standIn?.warning(for: url) { summary.warningTable.add(warning) }
         }
-        let context = ParseContext(
+        var context = ParseContext(
             run: run, module: module.name, node: node.key, depth: facts.depth, parent: pending.parent,
             redirectChain: pending.redirectChain, at: fetchedAt, fetchMs: facts.fetchMs, moduleCache: cache,
             selectorWatch: module.listsPages ? selectors : nil)
+        context.notes[flag: .keepsNoindex] = keepsNoindex
         summary.pages += 1
         do {
             let output =

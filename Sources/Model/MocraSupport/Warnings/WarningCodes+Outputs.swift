@@ -24,11 +24,6 @@ extension WarningCode {
             remedy: "see the error in their items",
             see: "guides/files.md#in-declared-modules"),
         WarningCode(
-            "file_mismatch", .possibleLoss,
-            cause: "responses had the type of a file, but were empty or HTML pages, and were not saved",
-            remedy: "inspect one with mocra fetch; the site may need a cookie or a Referer header",
-            see: "guides/files.md#saving-files"),
-        WarningCode(
             "file_renamed", .note,
             cause: "files got another name because theirs was taken",
             remedy: "use the paths in the items",

@@ -57,11 +57,6 @@ extension WarningCode {
             remedy: "crawl again with an --include that matches the example; it is a regular expression"
                 + " for the whole URL, in which ? needs a backslash"),
         WarningCode(
-            "input_unread", .possibleLoss, severity: .limit,
-            cause: "the crawl stopped before the end of a piped list",
-            remedy: "pipe the list to --resume",
-            see: "guides/url-lists.md#reading-from-a-pipe"),
-        WarningCode(
             "invalid_inputs", .possibleLoss,
             cause: "inputs are not valid HTTP or HTTPS URLs",
             remedy: "see the rows whose error is invalid_url",
@@ -134,8 +129,9 @@ extension WarningCode {
             see: "guides/input-files.md#large-lists"),
         WarningCode(
             "seeds_waiting", .possibleLoss, severity: .limit,
-            cause: "the crawl ended before it had queued these seeds of mocra seed",
-            remedy: "fetch them with mocra crawl --resume …",
+            cause:
+                "the crawl ended before it had queued the rest of a piped list, or the seeds of mocra seed",
+            remedy: "resume the crawl, and pipe the list to it again",
             see: "guides/open-crawls.md#adding-seeds"),
         WarningCode(
             "seeds_without_links", .possibleLoss,

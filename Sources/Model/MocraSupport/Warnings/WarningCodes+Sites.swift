@@ -7,11 +7,6 @@ extension WarningCode {
             remedy: "repair it, or remove it from the proxies",
             see: "guides/proxies.md"),
         WarningCode(
-            "cookie_gate", .possibleLoss, hidesPages: true,
-            cause: "pages ask for cookies, although they get those that their site sets",
-            remedy: "pass the cookies of a browser with --cookie-file, or use --render auto",
-            see: "guides/sessions.md"),
-        WarningCode(
             "form_rejected", .possibleLoss, hidesPages: true,
             cause: "forms were sent back after a new login, perhaps because their tokens were the old"
                 + " session's",
@@ -58,8 +53,9 @@ extension WarningCode {
             see: "guides/dead-letters.md#default-retry-policy"),
         WarningCode(
             "pages_lost", .certainLoss,
-            cause: "at least three pages, and a tenth of all, were lost to server errors, stand-ins or an"
-                + " ended session",
+            cause:
+                "a next page or a listed sitemap failed; a tenth of the pages, and at least three, were lost to"
+                + " server errors, stand-ins or an ended session; or the site refused most pages",
             remedy: "resume with --retry-failed once the site works again",
             see: "guides/crawl.md#exit-codes"),
         WarningCode(
@@ -96,7 +92,7 @@ extension WarningCode {
             see: "guides/crawl.md#politeness"),
         WarningCode(
             "same_result", .possibleLoss,
-            cause: "many inputs of a list, or many saved files, ended at one URL or body",
+            cause: "many URLs gave one page or file, which may be a placeholder",
             remedy: "if that is a placeholder, drop the rows with this URL or hash",
             see: "guides/crawl.md#stand-ins"),
         WarningCode(
@@ -117,7 +113,7 @@ extension WarningCode {
             see: "guides/lists-and-forms.md#searches-that-the-session-holds"),
         WarningCode(
             "stand_in", .possibleLoss, hidesPages: true,
-            cause: "the site sent a bot check or a consent form in place of pages",
+            cause: "the site sent a bot check, a form or a notice in place of pages",
             remedy: "ask the site's owner for access, or pass a browser's cookies with --cookie-file",
             see: "guides/crawl.md#stand-ins"),
         WarningCode(

@@ -267,7 +267,7 @@ package struct HostMachine: Sendable {
     }
 
     /// The number of queued URLs, which may include stale records. Complexity: O(origins).
-    var waitingCount: Int {
+    package var waitingCount: Int {
         // Iterates by index, because passing an element to a closure copies it.
         var waiting = delayed.count
         for index in origins.indices { waiting += origins[index].queue.count }

@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// Paces hosts that turn out to share one rate limit, because several of them return 429 at the same time.
+/// Paces hosts that turn out to share one rate limit, because several of them refuse requests at the same time.
 struct RateGroupMachine: Sendable {
     private static let hostsMin: Int = 3
     /// Refusals that are further apart are unrelated.
@@ -18,7 +18,7 @@ struct RateGroupMachine: Sendable {
         suspects.count >= Self.hostsMin && search.intervalMs > 0 ? search.intervalMs : nil
     }
 
-    /// A request that began at `startedAt` got a 429.
+    /// A request that began at `startedAt` was refused.
     mutating func refused(host: UInt64, startedAt: LoopInstant, at now: LoopInstant) {
         let wasPaced = intervalMs != nil
         if !wasPaced, refusedAt.milliseconds(to: now) > Self.windowMs { suspects = [] }

@@ -3,7 +3,7 @@ import Synchronization
 
 /// A run's groups of hosts behind one rate limit.
 ///
-/// A domain's group has all its subdomains. An address's group has only the hosts that have returned 429
+/// A domain's group has all its subdomains. An address's group has only the hosts that have refused us
 /// there, so that the other sites of a CDN keep their speed. A host that refuses at any rate leaves its
 /// groups until it serves a page, and has only its own backoff.
 ///
@@ -14,7 +14,7 @@ final class RateGroups: Sendable {
         /// Computed when the run first has a group.
         fileprivate var domain: UInt64?
         fileprivate var address: UInt64?
-        /// Its 429 responses in a row, of which those that were in flight together count as one.
+        /// Its refusals in a row, of which those that were in flight together count as one.
         fileprivate var refusals: Int = 0
         fileprivate var refusedAt: LoopInstant = LoopInstant(nanoseconds: 0)
     }
@@ -28,15 +28,18 @@ final class RateGroups: Sendable {
     private let groups: SharedRecentTable<RateGroupMachine> = SharedRecentTable(generationMax: 1 << 13)
     private let hasRefusals: Atomic<Bool> = Atomic(false)
 
-    /// Whether any host has returned 429. Until then, only `refused` need be called.
+    /// Whether any host has refused a request. Until then, only `refused` need be called.
     var isActive: Bool { hasRefusals.load(ordering: .relaxed) }
 
-    /// Returns whether a group takes the blame for a 429, so that the attempt does not count.
+    /// Returns whether a group takes the blame for a refusal, so that the attempt does not count.
     ///
-    /// - Parameter isRetry: Whether the URL has failed before.
-    func refused(_ host: inout HostMachine, startedAt: LoopInstant, isRetry: Bool, at now: LoopInstant)
-        -> Bool
-    {
+    /// - Parameters:
+    ///   - isRetry: Whether the URL has failed before.
+    ///   - isCertain: Whether the status names a rate limit. Any other counts only for the host's address, so
+    ///     that a few closed subdomains do not slow the rest.
+    func refused(
+        _ host: inout HostMachine, startedAt: LoopInstant, isRetry: Bool, isCertain: Bool, at now: LoopInstant
+    ) -> Bool {
         hasRefusals.store(true, ordering: .relaxed)
         if startedAt >= host.rateGroup.refusedAt {
             host.rateGroup.refusals += 1
@@ -47,7 +50,7 @@ final class RateGroups: Sendable {
         host.rateGroup.address = host.address.value?.fingerprint
         // A site that serves its other pages may refuse this URL at any rate.
         let isEvidence = host.rateGroup.refusals <= Self.refusalsMax.evidence && !(isRetry && host.served > 0)
-        for key in keys(of: &host) where isEvidence {
+        for key in keys(of: &host) where isEvidence && (isCertain || key == host.rateGroup.address) {
             // A host that joins has not kept to the group's rate, and so says nothing about it.
             guard earlierKeys.contains(key) || groups[key]?.intervalMs == nil else { continue }
             groups.update(key, default: RateGroupMachine()) {

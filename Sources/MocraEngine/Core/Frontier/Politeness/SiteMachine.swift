@@ -8,6 +8,11 @@ struct SiteResponse: Sendable {
 
     /// Whether the host works, whatever it has said about this URL.
     var isAnswer: Bool { status < 500 && status != 429 }
+    /// Whether a rate limit may be the cause. Firewalls also use 403, 503 and statuses of their own.
+    var mayBeLimit: Bool {
+        status == 403 || status == 503 || status == 418 || status == 420
+            || 429..<500 ~= status && status != 431 && status != 451
+    }
 }
 
 /// Decides what a host's responses mean for its own pace, for that of its groups, and for how long the crawl
@@ -47,7 +52,7 @@ struct SiteMachine: Sendable {
         if isShared { host.politeness.endRateSearch() }
         switch step {
         // Where the retry policy does not retry a 429 at all, that stands.
-        case .retry where isShared, .status where isShared && entry.retries > 0:
+        case .retry where isShared, .status where isShared && (entry.retries > 0 || response.status != 429):
             return .retryLocally(afterMs: response.retryAfterMs ?? 0)
         case .retry(let afterMs, blocksHost: true) where response.retryAfterMs == nil:
             guard let pauseMsMax else { return step }
@@ -119,12 +124,16 @@ struct SiteMachine: Sendable {
         _ response: SiteResponse, from host: inout HostMachine, _ tries: RequestTries, at now: LoopInstant
     ) -> Bool {
         guard let groups = rateGroups else { return false }
-        guard response.status == 429 else {
+        guard response.mayBeLimit else {
             if groups.isActive { groups.served(&host, startedAt: response.startedAt, at: now) }
             return false
         }
         let isRetry = tries.retries + tries.localRetries > 0
-        return groups.refused(&host, startedAt: response.startedAt, isRetry: isRetry, at: now)
-            && tries.localRetries < RateGroups.freeAttemptsMax
+        let isCertain: Bool = response.status == 429
+        let isShared: Bool = groups.refused(
+            &host, startedAt: response.startedAt, isRetry: isRetry, isCertain: isCertain, at: now)
+        // A 503 has retries of its own, and a 403 may be meant for this URL.
+        let attemptsMax: Int = isCertain ? RateGroups.freeAttemptsMax : response.isAnswer ? 3 : 0
+        return isShared && tries.localRetries < attemptsMax
     }
 }

@@ -14,6 +14,9 @@ package struct FetchRecord: Sendable, Equatable {
     /// Whether the failure is transient, so that a later retry may succeed.
     package var isTransient: Bool = false
 
+    /// Whether the page does not exist, by its status or by a stage's finding.
+    package var isMissing: Bool { status == 404 || status == 410 || status == 200 && error == .http4xx }
+
     package init(at: WallClockInstant) {
         self.at = at
     }

@@ -53,6 +53,8 @@ final class ResponsePolicy {
             attempt.changes.append { batch, _ in batch.put(.meta, row.key, row.value) }
         }
         switch step {
+        // Only a 429 says that the request has had no effect.
+        case .retryLocally where status != 429 && !attempt.page.request.isSafe: step = verdict.step
         case .retryLocally:
             attempt.decision = step
             return
@@ -101,7 +103,7 @@ final class ResponsePolicy {
             if isFirst { statistics.countResponse(attempt.record) }
         case .redirect(let target):
             attempt.next = RedirectRules(context: context).follow(
-                attempt.page, status: status, to: target, &attempt.gaps)
+                attempt.page, status: response.forwardTarget == nil ? status : 301, to: target, &attempt.gaps)
         case .status(let isDeadLetter):
             if isDeadLetter, leases.keepsDeadLetter(attempt.id), let kind = attempt.record.error {
                 verdict = .deadLetter(kind, Self.message(status))

@@ -81,7 +81,8 @@ package final class OutputHold: Sendable {
     /// no page.
     func end(_ progress: RunProgress, _ modules: [CompiledModule]) async -> SinkError? {
         let counters = progress.counters
-        let hasData = counters.items > 0 && !modules.allSatisfy(\.listsPages)
+        let hasData =
+            counters.items > 0 && !modules.allSatisfy(\.listsPages) || progress.changes?.removed ?? 0 > 0
         let notPages: Int = counters.rules[.notPages].matched
         leave(for: counters.statusClasses[2] > notPages || hasData ? .released : .keepsFiles)
         return await state.withLock { $0.flush }?.value

@@ -1,15 +1,17 @@
 import MocraFastPath
 import Synchronization
 
-/// Warns when many inputs of a list, or many files of items, end at one URL or one body. That may be a
-/// stand-in that `StandIn` does not know, or a legitimate copy, so the rows stay as they are.
+/// Warns when many inputs of a list, or many files of items, end at one URL or one body. No request could
+/// test that for files or across hosts, and they may be legitimate copies, so the rows stay as they are.
 final class CommonEndStage: Feature, VerdictStage {
+    private let modules: [CompiledModule]
     private let ends: Mutex<CommonEndMachine> = Mutex(CommonEndMachine())
 
     init?(_ context: FeatureContext) {
         guard !context.plan.isStanding,
             context.hasStep(where: \.reach.carriesWork)
         else { return nil }
+        modules = context.modules
     }
 
     func addStages(to pipeline: Pipeline) { pipeline.verdict.append(self) }
@@ -38,12 +40,14 @@ final class CommonEndStage: Feature, VerdictStage {
         // A site has the same file at many URLs, as in each of its translations.
         guard attempt.rules?.reach.carriesWork == true else { return nil }
         if let hash = attempt.output.notes[.fileHash] { return ("sha256", hash.description) }
-        guard attempt.rules?.reach == .listInput else { return nil }
+        guard modules[attempt.module].has(.answersInputs) else { return nil }
         let url: WebURL = attempt.url
         let isMoved: Bool =
             attempt.page.redirectChain.first.map { $0.path != url.path || $0.isElsewhere(url) } == true
         // A query often differs for each input, and a body for each request.
         if isMoved, url.query == nil { return ("url", url.href) }
+        // `SamePages` counts the notices of one host.
+        if attempt.ruleCounts.contains(where: { $0.kind == .samePage && $0.matched > 0 }) { return nil }
         if let hash = attempt.output.notes[.contentHash] { return ("content_hash", hash.description) }
         return isMoved ? ("url", url.href) : nil
     }

@@ -4,7 +4,7 @@ import MocraFastPath
 ///
 /// Complexity: two calls of `memchr` for each underscore and each tag before the title, in a bounded prefix.
 struct PageOpening {
-    private static let bytesMax: Int = 16 << 10
+    static let bytesMax: Int = 16 << 10
     private static let titleBytesMax: Int = 64
     private static let startLettersMax: Int = 17
 
@@ -28,10 +28,7 @@ struct PageOpening {
 
     init(_ whole: Span<UInt8>) {
         let body = whole.extracting(first: Self.bytesMax)
-        var index: Int = body.position(of: "<", from: 0)
-        while index < body.count, !body.hasPrefix(ignoringCase: "<title", at: index) {
-            index = body.position(of: "<", from: index + 1)
-        }
+        var index: Int = body.position(ofTag: "<title", from: 0)
         guard index < body.count || body.hasMarkupStart else { return }
         readTitle(body, from: body.position(of: ">", from: index) + 1)
         index = body.position(of: "_", from: 0)
@@ -72,6 +69,16 @@ struct PageOpening {
 }
 
 extension Span<UInt8> {
+    /// The position of a text in lower case that begins with no letter, or the end.
+    func position(ofTag text: StaticString, from start: Int) -> Int {
+        let first = Unicode.Scalar(unsafe text.utf8Start.pointee)
+        var index: Int = position(of: first, from: start)
+        while index < count, !hasPrefix(ignoringCase: text, at: index) {
+            index = position(of: first, from: index + 1)
+        }
+        return index
+    }
+
     /// Whether a tag comes first, which spares JSON and media the search.
     fileprivate var hasMarkupStart: Bool {
         for index in indices where !ASCII.isWhitespace(self[index]) {
@@ -83,12 +90,7 @@ extension Span<UInt8> {
 
 extension StubPage {
     init?(_ response: borrowing Response, textBytesMax: Int = noticeBytesMax) {
-        let page: StubPage? = response.withBody { body in
-            unsafe body.withUnsafeBytes {
-                unsafe StubPage($0.bindMemory(to: UInt8.self).span, textBytesMax: textBytesMax)
-            }
-        }
-        guard let page else { return nil }
+        guard let page = response.withBytes({ StubPage($0, textBytesMax: textBytesMax) }) else { return nil }
         self = page
     }
 }

@@ -18,27 +18,33 @@ enum BotChallenge {
         "Making sure you're not a bot!", "Pardon Our Interruption", "Are you a robot?", "Robot Check",
         "Bot Verification", "Human Verification", "Verify you are human", "Client Challenge",
         "Access to this page has been denied", "DDoS-Guard", "Vercel Security Checkpoint",
-        "Radware Bot Manager Captcha", "Radware Captcha Page",
+        "Radware Bot Manager Captcha", "Radware Captcha Page", "Checking your browser - reCAPTCHA",
+        "Waiting Room powered by Cloudflare",
     ].map { PageOpening(title: $0).title }
+    /// F5's block has no script, but always a support ID.
+    private static let rejectionTitle: UInt64 = PageOpening(title: "Request Rejected").title
     /// Elements that only their pages have. The scripts that they add to a site's own pages are not here.
     private static let elements: String = """
         script#anubis_challenge, script[src*="/.within.website/x/cmd/anubis/"], #px-captcha, \
         iframe[src*="_Incapsula_Resource"], form[action*="__cf_chl_"], form[action*="/validateCaptcha"], \
-        iframe[src*="/_sec/cp_challenge"], link[href*="/_fs-ch-"]
+        iframe[src*="/_sec/cp_challenge"], link[href*="/_fs-ch-"], #sec-if-cpt-container
         """
     private static let scriptMarks: [String] = ["_cf_chl_opt", "sucuri_cloudproxy_js", "/_sec/verify"]
     /// A page with more visible bytes or more links has content of its own.
     private static let textBytesMax: Int = 2_000
     private static let linksMax: Int = 10
 
-    static func isShown(by response: borrowing Response) -> Bool {
-        isShown(by: response, PageOpening(response))
-    }
-
-    static func isShown(by response: borrowing Response, _ opening: PageOpening) -> Bool {
+    /// - Parameter isShell: Whether the page is almost empty and has a script, which makes it worth a search
+    ///   for further names.
+    static func isShown(by response: borrowing Response, _ opening: PageOpening, isShell: Bool) -> Bool {
         if hasMarkedHead(response) { return true }
-        let hasTitle: Bool = titles.contains(opening.title)
-        guard hasTitle || opening.hasChallengeName, response.isHTML,
+        let isRejection: Bool =
+            opening.title == rejectionTitle && response.contains(ignoringCase: "support id")
+        let hasTitle: Bool = isRejection || titles.contains(opening.title)
+        var hasName: Bool = opening.hasChallengeName
+        if isShell, !hasName { hasName = response.contains(ignoringCase: "/tspd/") }
+        if isShell, !hasName { hasName = response.contains(ignoringCase: "sec-if-cpt") }
+        guard hasTitle || hasName, response.isHTML,
             let stub = StubPage(response, textBytesMax: textBytesMax)
         else { return false }
         let document = response.document
@@ -48,10 +54,18 @@ enum BotChallenge {
             return true
         }
         guard document.css("article").isEmpty else { return false }
-        if hasTitle { return stub.hasScript || stub.hasRefresh || !document.css("form, iframe").isEmpty }
-        // Imperva's first response has nothing but the script that it also adds to real pages.
-        return stub.isBlank && document.css("script").count == 1
-            && !document.css(#"script[src*="_Incapsula_Resource"]"#).isEmpty
+        if hasTitle {
+            return isRejection || stub.hasScript || stub.hasRefresh || !document.css("form, iframe").isEmpty
+                || response.header("refresh") != nil
+        }
+        // The first responses of Imperva and F5 have nothing but the scripts that they also add to real pages.
+        guard stub.isBlank else { return false }
+        if document.css("script").count == 1, !document.css(#"script[src*="_Incapsula_Resource"]"#).isEmpty {
+            return true
+        }
+        let checks: Int = document.css(#"script[src*="/TSPD/"]"#).count
+        return checks > 0 && checks == document.css("script[src]").count
+            && document.css("body > :not(script, noscript)").isEmpty
     }
 
     private static func hasMarkedHead(_ response: borrowing Response) -> Bool {

@@ -5,6 +5,10 @@ enum StandIn: Sendable {
     case botCheck
     case consentWall
     case loginPage
+    /// A short form to which many pages redirect, such as an age check. Only `SamePages` finds these two.
+    case gate
+    /// A page that the site sends for all URLs while it refuses us or is down.
+    case notice
 
     private static let consentTitles: [UInt64] = ["Before you continue", "DPG Media Privacy Gate"].map {
         PageOpening(title: $0).titleStart
@@ -14,9 +18,11 @@ enum StandIn: Sendable {
     private static let mainPartsMax: Int = 4
 
     /// Nil for the requested page. Only a bot check is recognized under an error status.
-    init?(_ response: borrowing Response) {
+    ///
+    /// - Parameter stub: Nil unless the page is almost empty.
+    init?(_ response: borrowing Response, _ stub: StubPage?) {
         let opening = PageOpening(response)
-        if BotChallenge.isShown(by: response, opening) {
+        if BotChallenge.isShown(by: response, opening, isShell: stub?.hasScript == true) {
             self = .botCheck
         } else if !response.isSuccess {
             return nil
@@ -34,6 +40,8 @@ enum StandIn: Sendable {
         case .botCheck: "a bot check"
         case .consentWall: "a consent form"
         case .loginPage: "its login form"
+        case .gate: "a form"
+        case .notice: "one and the same notice"
         }
     }
 
@@ -44,13 +52,16 @@ enum StandIn: Sendable {
 
     /// Nil for a login page, since an anonymous crawl is not meant to see what lies behind it.
     func warning(for url: WebURL) -> CrawlWarning? {
-        guard self != .loginPage else { return nil }
+        let remedy: String
+        switch self {
+        case .loginPage: return nil
+        case .botCheck: remedy = "mocra solves none: ask the site's owner for access, or try a longer --delay"
+        case .consentWall, .gate: remedy = "answer it in a browser, and pass its cookies with --cookie-file"
+        case .notice: remedy = "read it with mocra fetch, and resume with --retry-failed once the site works"
+        }
         return CrawlWarning(
             CrawlWarning.standInCode, subject: String(url.host), example: url.href,
-            cause: "the site sent \(name) in place of these pages",
-            remedy: self == .botCheck
-                ? "mocra solves none: ask the site's owner for access, or try a longer --delay"
-                : "answer it in a browser, and pass its cookies with --cookie-file")
+            cause: "the site sent \(name) in place of these pages", remedy: remedy)
     }
 
     private static func isConsentWall(_ response: borrowing Response, _ opening: PageOpening) -> Bool {
@@ -88,7 +99,13 @@ enum StandIn: Sendable {
             response.parent == nil || url.query != nil,
             LoginForm.isLoginURL(url) || GateURL.leadsBack(url, to: source), !LoginForm.isLoginURL(source)
         else { return false }
-        return LoginForm.passwordField(of: response) != nil
+        if LoginForm.passwordField(of: response) != nil { return true }
+        // A sign-on page may ask for the user's name first.
+        guard LoginForm.isLoginURL(url), response.isHTML,
+            StubPage(response, textBytesMax: consentBytesMax) != nil
+        else { return false }
+        let document = response.document
+        return !document.css("form input").isEmpty && document.css("article").isEmpty
     }
 }
 
@@ -97,6 +114,6 @@ extension CrawlWarning {
 }
 
 extension RuleCount.Kind {
-    /// Its empty rule has the bot checks and consent walls that came with a status of 2xx.
+    /// Its empty rule has the stand-ins that came with a status of 2xx.
     static let standIn: RuleCount.Kind = RuleCount.Kind(rawValue: "stand_in")
 }

@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// Keeps a bot check, a consent wall or a login page from counting as the requested page.
+/// Keeps a `StandIn` from counting as the requested page.
 ///
 /// The row of a site crawl or a list gets an error and no content. A module's step still parses the response,
 /// since it may submit the form. It follows rendering, and precedes the stages that read directives.
@@ -13,7 +13,7 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
 
         func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
             guard case .status(let isDeadLetter) = attempt.decision, response.status >= 400,
-                stage.isWatched(attempt), BotChallenge.isShown(by: response)
+                attempt.reading.standIn == .botCheck, stage.isWatched(attempt)
             else { return .next }
             attempt.notes[.standIn] = .botCheck
             // A dead letter keeps the kind of its status, by which it is retried.
@@ -33,7 +33,7 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
         func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
             // A seed's redirect may extend the scope.
             guard case .redirect(let target) = attempt.decision, !attempt.page.isStart,
-                attempt.page.nodeIndex == 0, stage.modules[attempt.module].isSiteCrawl,
+                attempt.page.nodeIndex == 0, stage.modules[attempt.module].has(.followsPageLinks),
                 stage.isWatched(attempt), case let links = stage.context.urlRules.links, !links.takesOneHop,
                 !links.hasInScope(target, module: attempt.module),
                 links.linkedFiles?.showsWantedFile(target) != true,
@@ -71,7 +71,7 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
     }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-        guard attempt.decision == .parse, isWatched(attempt), let standIn = StandIn(response) else {
+        guard let standIn = attempt.reading.standIn, attempt.decision == .parse, isWatched(attempt) else {
             return .next
         }
         guard !modules[attempt.module].listsPages else {
@@ -86,17 +86,19 @@ final class StandInStage: Feature, ResponseStage, OutputStage, VerdictStage {
     func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
         guard let failure = attempt.notes[.standIn]?.failure else { return nil }
         attempt.fail(&response, with: failure)
-        if attempt.page.isStart, !modules[attempt.module].isList {
+        if attempt.page.isStart, !modules[attempt.module].has(.expectsBadSites) {
             attempt.services.count { $0.alert(attempt.url, failure.kind, failure.message) }
         }
         return nil
     }
 
     func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
-        guard !call.parses, response.failure?.kind == .standIn else { return }
+        guard !call.parses, let failure = response.failure,
+            failure.kind == .standIn || failure == ResponseReading.softMissing
+        else { return }
         output.notes[flag: .skipsReview] = true
         // A login page belongs to the site, and may be the only way to its public pages.
-        if response.failure == StandIn.loginPage.failure, modules[call.module].isSiteCrawl, call.node == 0 {
+        if failure == StandIn.loginPage.failure, modules[call.module].has(.followsPageLinks), call.node == 0 {
             output.followLinks(of: response)
             context.actionLinks.mark(in: &output, of: response, module: call.module)
         }
@@ -142,6 +144,6 @@ extension Attempt {
 }
 
 extension Note<StandIn> {
-    /// Set if the site has sent another page in place of the requested one.
+    /// Set if a stand-in has cost the page. It does not if the page's step answers it, or only checks a link.
     static let standIn: Note = Note()
 }

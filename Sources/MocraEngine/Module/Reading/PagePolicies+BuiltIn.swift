@@ -1,0 +1,18 @@
+/// All the ways in which the built-in modules differ in reading a page.
+extension PagePolicies {
+    static let site: PagePolicies = [
+        .followsPageLinks, .writesRedirects, .followsForwards, .testsSamePages, .keepsNoindexSeeds,
+        .keepsNoindexSections,
+    ]
+    static let list: PagePolicies = [
+        .ignoresLinks, .answersInputs, .expectsBadSites, .followsForwards, .testsSamePages,
+        .keepsNoindexSeeds,
+    ]
+    static let declared: PagePolicies = .testsSamePages
+    /// For `mocra scrape`, and the scrape API's single pages.
+    package static let scrape: PagePolicies = [.followsForwards, .followsAnyForward, .reportsSitemaps]
+    package static let scrapedBatch: PagePolicies = scrape.union(.testsSamePages)
+    package static let scrapedSite: PagePolicies = scrapedBatch.union([
+        .keepsNoindexSeeds, .keepsNoindexSections,
+    ])
+}

@@ -1,0 +1,270 @@
+import MocraFastPath
+
+/// Compares the pages of a lane's hosts, and holds a repeated one until `SamePageProbes` has explained it.
+///
+/// Isolation: the lane that owns it.
+final class SamePageStage: ResponseStage, VerdictStage {
+    private typealias Group = SamePageMachine.Group
+    private typealias Member = SamePageMachine.Member
+
+    /// Guard of `@unchecked Sendable`: only the thread of the host's lane uses it.
+    private final class Host: @unchecked Sendable {
+        typealias Page = (outline: SamePageMachine.Outline, request: PendingRequest)
+
+        var machine: SamePageMachine
+        var isTesting: Bool = false
+        /// The latest two pages that do not resemble each other.
+        var latest: Page?
+        var before: Page?
+        /// Its pages that `RuleCount.Kind.samePage` has not counted.
+        var otherPages: Int = 0
+
+        init(_ machine: SamePageMachine) { self.machine = machine }
+
+        func page(unlike outline: SamePageMachine.Outline) -> PendingRequest? {
+            [latest, before].compactMap(\.self).first { !$0.outline.resembles(outline) }?.request
+        }
+    }
+
+    private struct Candidate {
+        let host: Host
+        let outline: SamePageMachine.Outline
+        let likeness: PageLikeness
+        let mayBeGate: Bool
+    }
+
+    private let feature: SamePages
+    private let modules: [CompiledModule]
+    private var hosts: RecentTable<Host> = RecentTable(generationMax: 4_096)
+    private var sightings: Sightings = Sightings()
+    private var candidates: PageNotes<Candidate> = PageNotes()
+
+    init(_ feature: SamePages) {
+        self.feature = feature
+        modules = feature.context.modules
+    }
+
+    // MARK: Candidates
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        let shortcuts: Shortcut = attempt.notes[.shortcutsTaken] ?? []
+        guard modules[attempt.module].has(.testsSamePages) || !shortcuts.isEmpty, attempt.decision == .parse,
+            response.status == 200, response.bodyBytes <= SamePageProbes.bodyBytesMax, response.isHTML,
+            attempt.reading.isContent, attempt.page.request.method == "GET", attempt.isInScope,
+            attempt.page.request.downloader == nil, !attempt.page.request.has(.guessed),
+            attempt.rules?.reach != .itemFile, !attempt.readsSitemaps(in: modules[attempt.module])
+        else { return .next }
+        let name: UInt64 = attempt.url.hostHash
+        let host: Host = hosts.update(name, default: Host(feature.machine(of: name))) { $0 }
+        let outline = SamePageMachine.Outline(
+            title: PageLikeness.titleKey(of: response), bytes: response.bodyBytes)
+        let member = Member(ended: EndedPage(attempt), shortcuts: shortcuts)
+        let key: UInt64 = Sightings.key(outline, host: name)
+        let isSecond: Bool = sightings.saw(response, member, key: key)
+        // A stop must not forget a page that a shortcut may have spoiled.
+        let isKept: Bool =
+            !shortcuts.isEmpty && response.bodyBytes <= Sightings.copyBytesMax && feature.context.store != nil
+        let mayBeGate: Bool = SamePageProbes.mayBeGate(response)
+        if isSecond || isKept || mayBeGate || host.machine.watches(outline) {
+            let candidate = Candidate(
+                host: host, outline: outline, likeness: PageLikeness(response), mayBeGate: mayBeGate)
+            if joinsGroup(candidate, member, key: isSecond ? key : nil, isKept: isKept) {
+                candidates[attempt.id] = candidate
+                return .wait
+            }
+        }
+        accept(outline, on: host, attempt)
+        return .next
+    }
+
+    /// Whether the page repeats an earlier one, or may be the first of a gate.
+    ///
+    /// - Parameter key: That of its sighting, if an earlier page had its outline.
+    @inline(never)
+    private func joinsGroup(_ page: Candidate, _ member: Member, key: UInt64?, isKept: Bool) -> Bool {
+        let earlier = key.flatMap { sightings.compare(page.likeness, member, key: $0) }
+        guard page.likeness.saysEnough else { return false }
+        if let group = page.host.machine.group(of: page.likeness, page.outline) {
+            return group.finding != .untested || group.members.allSatisfy { Self.differ($0, member, page) }
+        }
+        if let earlier, Self.differ(earlier.member, member, page) {
+            page.host.machine.put(
+                Group(outline: page.outline, likeness: earlier.likeness, count: 1, members: [earlier.member]))
+            return true
+        }
+        if isKept || page.mayBeGate {
+            let members: [Member] = page.mayBeGate ? [] : [member]
+            page.host.machine.put(
+                Group(outline: page.outline, likeness: page.likeness, count: members.count, members: members))
+        }
+        return page.mayBeGate
+    }
+
+    /// Whether two pages stand for different things. A folder and its index file are expected to be equal,
+    /// and so are a path with and without a query, and all redirects to one URL that is no gate.
+    private static func differ(_ one: Member, _ other: Member, _ page: Candidate) -> Bool {
+        func place(_ url: WebURL) -> Substring {
+            let name: Substring = url.path.split(separator: "/", omittingEmptySubsequences: false).last ?? ""
+            let isIndex: Bool = name.isEmpty || name.hasPrefix("index.")
+            return isIndex ? url.path.dropLast(name.count + 1) : url.path
+        }
+        let (first, second) = (one.ended.url, other.ended.url)
+        if page.mayBeGate {
+            return one.ended.page.redirectChain.first != other.ended.page.redirectChain.first
+        }
+        return place(first) != place(second)
+            || first.query != nil && second.query != nil && first.query != second.query
+    }
+
+    // MARK: Tests
+
+    func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
+        guard let page = candidates[attempt.id] else { preconditionFailure("a page waits without a group") }
+        candidates[attempt.id] = nil
+        let host: Host = page.host
+        if host.machine.group(of: page.likeness, page.outline)?.finding == .untested {
+            // The receive buffers are too few to hold during the host's delay.
+            response = Response(response.download.owned(), pending: attempt.page, replacing: response)
+            while host.isTesting {
+                // Only a closing lane cancels the sleep.
+                try? await Task.sleep(for: .milliseconds(20))
+                if await attempt.services.dismissesWaitingPages() { return .putBack() }
+            }
+            host.isTesting = true
+            defer { host.isTesting = false }
+            if let verdict = await test(page, &response, attempt) { return verdict }
+        }
+        apply(host.machine.group(of: page.likeness, page.outline), to: &response, page, attempt)
+        store(host, with: attempt)
+        return nil
+    }
+
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        // The first such page has led to the links that do not depend on its URL.
+        if attempt.notes[flag: .isEverywhere], modules[attempt.module].has(.followsPageLinks) {
+            attempt.output = attempt.output.replacing(requests: [], keepsLinks: false)
+        }
+        return verdict
+    }
+
+    private func test(_ page: Candidate, _ response: inout Response, _ attempt: Attempt) async -> Verdict? {
+        let host: Host = page.host
+        guard var group = host.machine.group(of: page.likeness, page.outline), group.finding == .untested
+        else { return nil }
+        let probes = SamePageProbes(attempt: attempt, context: feature.context)
+        let member = Member(ended: EndedPage(attempt), shortcuts: attempt.notes[.shortcutsTaken] ?? [])
+        let isShell: Bool = SamePageProbes.isShell(response)
+        group.count += 1
+        if group.count > 1, !isShell, page.likeness.relation(to: group.likeness) == .same,
+            let verdict = await feature.shortcuts.test(
+                collapseInto: group.id, of: group.members.map { ($0.ended, $0.shortcuts) }, &response, attempt
+            )
+        {
+            return verdict
+        }
+        if isShell || !modules[attempt.module].has(.testsSamePages) {
+            group.finding = .real
+            group.likeness.isNotice = false
+        } else if page.mayBeGate, group.count > 1 {
+            group.finding = .gate
+        } else if page.mayBeGate {
+            let isAlone: Bool = host.latest == nil && attempt.host.update { $0.waitingCount == 0 }
+            if !isAlone, host.machine.vainRounds(before: group) == 0 {
+                if await probes.findsGate(page.likeness) {
+                    group.finding = .gate
+                } else {
+                    host.machine.testedInVain(group)
+                }
+            }
+        } else if host.machine.isDue(group) {
+            var reportsMissing: Bool = host.machine.reportsMissing
+            group = await probes.run(
+                group, page.likeness, known: host.page(unlike: page.outline), reportsMissing: &reportsMissing)
+            guard group.finding != .untested else { return .putBack() }
+            host.machine.reportsMissing = reportsMissing
+            if group.finding == .real { host.machine.testedInVain(group) }
+        }
+        if group.finding == .untested {
+            group.members.append(member)
+        } else {
+            conclude(&group, page, attempt)
+        }
+        host.machine.put(group)
+        return nil
+    }
+
+    // MARK: Findings
+
+    /// Reports the pages that have got their rows before the finding.
+    private func conclude(_ group: inout Group, _ page: Candidate, _ attempt: Attempt) {
+        let members: [Member] = exchange(&group.members, with: [])
+        switch group.finding {
+        case .untested, .real, .everywhere:
+            guard group.likeness.isNotice else { return }
+            let earlier: Int = group.count - 1
+            page.host.otherPages = max(0, page.host.otherPages - earlier)
+            count(same: earlier, on: page.host, attempt)
+        case .missing, .standIn, .gate:
+            let pages: [EndedPage] = members.map(\.ended).filter { !isOwner($0.page, of: group) }
+            guard let first = pages.first else { return }
+            attempt.notes[.disprovedPages] = DisprovedPages(
+                pages: pages, areMissing: group.finding == .missing)
+            let kind: String = group.finding == .missing ? "its page for missing URLs" : "a stand-in"
+            let warning = CrawlWarning(
+                "same_result", subject: String(attempt.url.host), count: pages.count,
+                example: (first.page.redirectChain.first ?? first.url).href,
+                cause: "the site sent \(kind) for these, which showed only after they had been read",
+                remedy: "drop their rows, unless the example is that page's own URL")
+            attempt.services.count { $0.warn(warning) }
+        }
+    }
+
+    private func apply(_ group: Group?, to response: inout Response, _ page: Candidate, _ attempt: Attempt) {
+        guard let group, !isOwner(attempt.page, of: group) else {
+            return accept(page.outline, on: page.host, attempt)
+        }
+        switch group.finding {
+        case .missing:
+            attempt.read(.missing)
+            attempt.fail(&response, with: ResponseReading.softMissing)
+        case .standIn: attempt.read(.standIn(.notice))
+        case .gate where page.mayBeGate: attempt.read(.standIn(.gate))
+        case .everywhere, .real:
+            attempt.notes[flag: .isEverywhere] = group.finding == .everywhere
+            if group.likeness.isNotice { return count(same: 1, on: page.host, attempt) }
+            fallthrough
+        case .untested, .gate: accept(page.outline, on: page.host, attempt)
+        }
+    }
+
+    /// Whether the page may be the real one, with which its site also answers for missing URLs.
+    private func isOwner(_ page: PendingRequest, of group: Group) -> Bool {
+        guard group.finding == .missing || group.finding == .everywhere else { return false }
+        let target: Substring = page.request.url.requestTarget
+        let folder: String = target.hasSuffix("/") ? String(target) : target + "/"
+        return page.isStart && !modules[page.moduleIndex].has(.answersInputs)
+            || group.owners.contains { $0 == target } || group.owners.first?.hasPrefix(folder) == true
+    }
+
+    private func accept(_ outline: SamePageMachine.Outline, on host: Host, _ attempt: Attempt) {
+        if host.latest?.outline.resembles(outline) == false { swap(&host.before, &host.latest) }
+        host.latest = (outline, attempt.entry.payload)
+        host.otherPages += 1
+        guard !host.machine.groups.isEmpty else { return }
+        if host.machine.groups.contains(where: { $0.likeness.isNotice && $0.finding != .untested }) {
+            count(same: 0, on: host, attempt)
+        }
+        store(host, with: attempt)
+    }
+
+    private func count(same: Int, on host: Host, _ attempt: Attempt) {
+        attempt.ruleCounts.append(
+            RuleCount(
+                kind: .samePage, rule: String(attempt.url.host), matched: same,
+                refused: exchange(&host.otherPages, with: 0), example: same > 0 ? attempt.url.href : ""))
+    }
+
+    private func store(_ host: Host, with attempt: Attempt) {
+        if exchange(&host.machine.isChanged, with: false) { feature.store(host.machine, with: attempt) }
+    }
+}
