@@ -58,6 +58,8 @@ struct EngineFeatures: FeatureList {
             GapReportStage(context),
             try await Recrawl.open(context, options, applications),
             try await TaskStream.open(context, options),
+            // It stops after those that write the files of held items.
+            FolderLinks(context),
             // It replaces the response with a copy, so it follows those that need the received bytes.
             ExternalSteps(context),
         ]

@@ -105,6 +105,7 @@ extension CrawlPlan {
         encoder.outputFormatting = .sortedKeys
         var plan = CrawlPlan()
         (plan.content, plan.files, plan.sitemap, plan.followRel) = (content, files, sitemap, followRel)
+        plan.content?.localLinks = nil
         plan.select = (select ?? []).sorted()
         plan.detectsLanguage = detectsLanguage
         plan.writesLinks = writesLinks

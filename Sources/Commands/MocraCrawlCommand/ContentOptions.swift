@@ -22,6 +22,8 @@ package struct ContentOptions: ParsableArguments {
             "Also write each page to a .md file with front matter. Implies --content markdown.",
             valueName: "directory"))
     var markdownDir: String?
+    @Flag(help: "Point the links between the files of --markdown-dir to those files, when the crawl ends.")
+    var localLinks: Bool = false
     @Flag(help: "Detect each page's language from its text, for items and WARC files. Needs libcld2.")
     var detectLanguage: Bool = false
     @Flag(help: "Add each HTML page's links as outlinks, with their absolute URL, anchor text and rel.")
@@ -50,7 +52,8 @@ package struct ContentOptions: ParsableArguments {
             format: content ?? markdownDir.map { _ in ContentFormat.markdown.description },
             isWholePage: wholePage, isPrecise: precise ? true : nil,
             dropsDuplicates: dropDuplicates,
-            markdownDirectory: markdownDir.map { URL(fileURLWithPath: $0).path })
+            markdownDirectory: markdownDir.map { URL(fileURLWithPath: $0).path },
+            localLinks: localLinks ? true : nil)
         return plan == ContentPlan() ? nil : plan
     }
 }
@@ -63,6 +66,11 @@ package struct ContentPlan: Codable, Equatable {
     var isPrecise: Bool?
     var dropsDuplicates = false
     var markdownDirectory: String?
+    /// Nil if it is off.
+    var localLinks: Bool?
+
+    /// The folder whose files are to link to each other.
+    package var linkedFolder: String? { localLinks == true ? markdownDirectory : nil }
 
     /// Whether a page's result can depend on the pages before it.
     package var dependsOnOrder: Bool { dropsDuplicates || markdownDirectory != nil }
@@ -71,6 +79,11 @@ package struct ContentPlan: Codable, Equatable {
     ///
     /// - Parameter index: Detects duplicate content. Nil if the result is only inspected.
     func content(index: SiteIndex?) throws -> SiteContent {
+        guard localLinks != true || markdownDirectory.map({ FilePaths.urlScheme(of: $0) == nil }) == true
+        else {
+            throw ExitError(
+                ExitError.wrongUse, "--local-links requires --markdown-dir with a local directory")
+        }
         guard let format else {
             let flag = isWholePage ? "--whole-page" : isPrecise == true ? "--precise" : "--drop-duplicates"
             throw ExitError(ExitError.wrongUse, "\(flag) requires --content")

@@ -49,6 +49,7 @@ extension CrawlCommand {
         site.keepsNoindex = plan.keepsNoindex == true
         site.bareDomains = BareDomains(
             try (plan.bareStarts ?? []).map { Seed(try WebURL($0), isBareDomain: true) })
+        site.linkedFolder = plan.content?.linkedFolder
         site.relations = plan.followRel ?? []
         site.changes = changes
         site.ranks = ranks

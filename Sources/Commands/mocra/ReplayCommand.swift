@@ -87,6 +87,9 @@ struct ReplayCommand: AsyncParsableCommand, BrieflyExplained {
             throw ExitError(
                 ExitError.wrongUse, "replay cannot write tar shards: give a .jsonl or .csv file with -o")
         }
+        guard plan.content?.linkedFolder == nil else {
+            throw ExitError(ExitError.wrongUse, "--local-links works only in a crawl")
+        }
         let summary: ArchiveReplay.Summary
         let features = try plan.openFeatures(state: nil, columns: outputs.onlyColumns)
         do {

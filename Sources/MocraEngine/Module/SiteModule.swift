@@ -41,6 +41,8 @@ public struct SiteModule: Module {
     package var unreadableSeeds: UnreadableSeeds?
     /// Link types to follow besides the usual ones, as `Response.links(rel:)` names them.
     package var relations: [String] = []
+    /// Its `--markdown-dir`, if the links between the files are to point to them.
+    package var linkedFolder: String?
     /// Set to emit only the items that changed, with a text that changes whenever the extraction does.
     package var changes: (tracking: ChangeTracking, definition: String)?
 
@@ -122,6 +124,7 @@ extension SiteModule: SeededModule {
         rules.domainRanks = ranks
         rules.unreadableSeeds = unreadableSeeds
         rules.notes[.duplicates] = features?.content?.duplicates.map(DuplicateIndex.init)
+        rules.notes[.linkedFolder] = linkedFolder
         if usesSitemaps { rules.requestsVariant = Self.sitemapsVariant }
         return rules
     }
@@ -177,27 +180,33 @@ struct SitePage: Node, BuiltInNode, SitemapReadingNode {
         return output
     }
 
-    /// Adds the page's text to the output, and asks `judge` about it if it names another URL as canonical.
+    /// Adds the page's text to the output, and asks `judge` about it.
     @inline(never)
     private func isDroppedCopy(
         _ response: borrowing Response, _ judge: any CopyJudge, _ output: inout NodeOutput
     ) throws(OutputFailure) -> Bool {
-        guard response.isHTML, let text = DocumentText(response, fields: found(in: response).fields) else {
-            return false
-        }
-        output.notes[.document] = text
         // A saved file needs its item.
-        guard let canonical = response.links(rel: "canonical").first?.url.canonicalized(),
-            canonical != response.url,
-            features?.saving?.choice(for: response)?.isSaved != true
+        let isSaved: Bool = features?.saving?.choice(for: response)?.isSaved == true
+        let isPlain: Bool = judge.readsPlainText && response.hasContent && response.documentFormat == nil
+        guard response.isHTML || isPlain && !isSaved && !response.isBodySkipped else { return false }
+        let fields: [SiteFieldValue] = found(in: response).fields
+        guard
+            var text = response.isHTML
+                ? DocumentText(response, fields: fields) : DocumentText(plain: response, fields: fields)
         else { return false }
-        let copy = HeldCopy(url: response.url, canonical: canonical, text: text)
+        let named: WebURL? = response.links(rel: "canonical").first?.url.canonicalized()
+        let isOwn: Bool = named == response.url
+        text.details?.standing.canonical = isOwn ? .own : named == nil ? .unstated : .other
+        output.notes[.document] = text
+        guard !isSaved else { return false }
+        var copy = HeldCopy(url: response.url, canonical: isOwn ? nil : named, text: text)
         let fate: CopyFate
         do {
-            fate = try judge.fate(of: copy)
+            fate = try judge.fate(of: &copy, response, &output)
         } catch {
             throw .index(error)
         }
+        output.notes[.document] = copy.text
         if fate == .hold { output.notes[.heldCopy] = copy }
         return fate == .drop
     }

@@ -79,7 +79,7 @@ package struct CrawlExport {
             holdsItems = true
             return false
         }
-        guard !holdsItems else { return "some items wait for their canonical pages: \(remedy)" }
+        guard !holdsItems else { return "some items wait because they may be copies: \(remedy)" }
         // The job repeats the input with which a module starts, and no other.
         let hasInputs = try opening.tasks().contains { $0.task.parent != nil }
         return hasInputs ? "it has unfinished work for a step: \(remedy)" : nil

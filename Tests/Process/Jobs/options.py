@@ -81,6 +81,7 @@ def samples(lab, site):
         "whole-page": ["--whole-page", "--content", "text"],
         "precise": ["--precise", "--content", "text"],
         "drop-duplicates": ["--drop-duplicates", "--content", "text", "--from", seeds, "--exclude", "copy1"],
+        "local-links": ["--local-links", "--markdown-dir", "pages"],
         "keep-noindex": ["--keep-noindex", site.url + "/hidden"],
         "save": save,
         "save-type": [*save, "--save-type", "image"],

@@ -111,6 +111,9 @@ extension JobOption {
             "markdown-dir", .text(\.plan.content.part.markdownDirectory),
             notOnNode: "it writes to a local directory: use --content markdown"),
         JobOption(
+            "local-links", .flag(\.plan.content.part.localLinks.isOn),
+            notOnNode: "it changes the files of a local directory", notWith: ["list", "module", "spider"]),
+        JobOption(
             "detect-language", .flag(\.plan.detectsLanguage.isOn), key: "download_config.warc_languages"),
     ]
 

@@ -65,6 +65,8 @@ package struct RuleCount: Sendable, Equatable, Codable {
 /// What `RunVerdict` needs beside the counts of the rules.
 package enum RuleEvidence: String {
     case uncounted
+    /// Whether a `TurnReview` may have left URLs out.
+    case leavesURLsOut = "leaves_urls_out"
     /// The links of seeds to other pages that were accepted, and that the patterns refused.
     case seedLinks = "seed_links"
     /// Seeds that gave no links because of their type, seeds that were skipped, and all other seeds.

@@ -1,10 +1,10 @@
 import MocraFastPath
 
-/// What becomes of the item of a page that names another URL as canonical.
+/// What becomes of the item of a page whose text other pages may have.
 enum CopyFate: Sendable {
     case write
     case drop
-    /// The item waits until the run knows the canonical page.
+    /// The item waits until the run knows all pages.
     case hold
 }
 
@@ -12,17 +12,22 @@ enum CopyFate: Sendable {
 ///
 /// Isolation: the thread of a page's step.
 protocol CopyJudge: Sendable {
-    func fate(of copy: HeldCopy) throws(StoreError) -> CopyFate
+    var readsPlainText: Bool { get }
+
+    /// Also completes the page's details, and notes in `output` what the run has learned from it.
+    func fate(of page: inout HeldCopy, _ response: borrowing Response, _ output: inout NodeOutput)
+        throws(StoreError) -> CopyFate
 }
 
-/// A page that may be a copy of its canonical page, with the work that its step has left undone.
+/// A page that may be a copy, with the work that its step has left undone.
 struct HeldCopy: Sendable {
     /// The name of the rows that hold them, in the table `meta` of a run without a history.
     static let rowName: String = "copy"
 
     let url: WebURL
-    let canonical: WebURL
-    let text: DocumentText
+    /// Nil unless it names another URL as canonical.
+    let canonical: WebURL?
+    var text: DocumentText
     var contentHash: ContentHash?
     /// Its item names the file's usual path.
     var file: MarkdownFile?
@@ -52,17 +57,17 @@ struct HeldCopy: Sendable {
 extension HeldCopy {
     init(_ reader: inout RowReader) throws(RowError) {
         let (own, other) = (try reader.text(), try reader.text())
-        guard let url = try? WebURL(own), let canonical = try? WebURL(other) else {
+        guard let url = try? WebURL(own) else {
             throw RowError(reason: "an invalid URL", offset: reader.offset)
         }
-        self.init(url: url, canonical: canonical, text: try DocumentText(&reader))
+        self.init(url: url, canonical: try? WebURL(other), text: try DocumentText(&reader))
         contentHash = ContentHash(stored: try reader.blob())
         file = try MarkdownFile(&reader)
     }
 
     func write(to writer: inout RowWriter) {
         writer.text(url.href)
-        writer.text(canonical.href)
+        writer.text(canonical?.href ?? "")
         text.write(to: &writer)
         writer.blob(contentHash?.bytes ?? [])
         writer.file(file)
@@ -70,11 +75,11 @@ extension HeldCopy {
 }
 
 extension Note<any CopyJudge> {
-    /// Set if the run drops copies of canonical pages.
+    /// Set if the run drops copies.
     static let copyJudge: Note = Note()
 }
 
 extension Note<HeldCopy> {
-    /// Set if the page's item must wait for its canonical page.
+    /// Set if the page's item must wait for the other pages.
     static let heldCopy: Note = Note()
 }

@@ -15,12 +15,16 @@ struct LinkNote: LinkAnnotation {
         case list
         /// A profile's sitemap, which may account for the documents in its lists.
         case sitemap
+        /// Only views link to it, and it recombines known path segments and values.
+        case recombined
+        /// It has a return address, and others that differ only in theirs have given one text.
+        case returning
     }
 
     /// How far the URL has been put back. Each tier follows all URLs of the earlier ones.
     enum Tier: Int, Sendable {
         case new, unnamed, suspect
-        /// All samples of its pattern were `noindex` and `nofollow`. It may be fetched as a further sample.
+        /// Its group is closed. It may be fetched as a further sample.
         case audit
         /// It is left out, unless the samples or the sitemaps have shown that it is needed.
         case last
@@ -45,9 +49,11 @@ struct LinkNote: LinkAnnotation {
     var isNofollow: Bool = false
     /// Whether the URL is about the page that links to it.
     var isAboutPage: Bool = false
+    /// Whether it is a view by a name that the linking page has given, and not by the profile's patterns.
+    var isInViewNamespace: Bool = false
     /// The pattern of the page without an item that first led here.
     var source: UInt64?
-    /// For any kind but `link`, the profile's name and the path of the application's base.
+    /// For a kind that a profile knows, the profile's name and the path of the application's base.
     var profile: String = ""
     var base: String = ""
     var text: String = ""
@@ -66,6 +72,7 @@ struct LinkNote: LinkAnnotation {
         isNamed = flags & 1 != 0
         isNofollow = flags & 2 != 0
         isAboutPage = flags & 4 != 0
+        isInViewNamespace = flags & 8 != 0
         source = UInt64(parts[3])
         profile = String(parts[4])
         base = String(parts[5])
@@ -73,7 +80,9 @@ struct LinkNote: LinkAnnotation {
     }
 
     func attach(to request: inout Request) {
-        let flags: Int = (isNamed ? 1 : 0) | (isNofollow ? 2 : 0) | (isAboutPage ? 4 : 0)
+        let flags: Int = [isInViewNamespace, isAboutPage, isNofollow, isNamed].reduce(0) {
+            $0 << 1 | ($1 ? 1 : 0)
+        }
         let source: String = source.map { String($0) } ?? ""
         request.notes[Self.stored] =
             "\(kind.rawValue)\t\(tier.rawValue)\t\(flags)\t\(source)\t\(profile)\t\(base)\t\(text)"
@@ -98,6 +107,10 @@ struct LinkNote: LinkAnnotation {
         case .view: ("\(profile) views", "the profile \(profile) knows such URLs as views of documents")
         case .list: ("\(profile) lists", "the site's sitemap has the documents that such pages list")
         case .link where tier == .last: (pattern(of: url), "each sample of this pattern was noindex")
+        case .recombined:
+            ("links of views \(url.coarseShape)", "only views link to such URLs, which recombine known parts")
+        case .returning:
+            ("return addresses \(url.patternShape)", "such URLs gave one text, whichever page they return to")
         case .link, .sitemap: nil
         }
     }

@@ -49,12 +49,9 @@ final class MarkdownDirectory: Sendable {
     }
 
     private func isIntact(_ path: String, of url: WebURL) -> Bool {
-        let name = root + "/" + path
-        var status = stat()
-        guard FilePaths.urlScheme(of: root) == nil, unsafe lstat(name, &status) == 0,
-            status.st_mode & S_IFMT == S_IFREG, status.st_size <= 256 << 20,
-            let file = try? FileDescriptor(name, flags: O_RDONLY).read(bytesMax: status.st_size)
-        else { return false }
-        return MarkdownFile.isIntact(file, of: url)
+        guard FilePaths.urlScheme(of: root) == nil, let file = MarkdownFile.read(root + "/" + path) else {
+            return false
+        }
+        return MarkdownFile.original(of: file, url) != nil
     }
 }

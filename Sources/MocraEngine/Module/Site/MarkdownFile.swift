@@ -1,4 +1,5 @@
 import FoundationEssentials
+import Glibc
 import MocraFastPath
 
 /// A page's file in `--markdown-dir`.
@@ -36,7 +37,31 @@ struct MarkdownFile: Sendable {
     }
 
     /// Whether mocra has written a file for this URL, and nobody has changed its text or added a field.
-    static func isIntact(_ file: [UInt8], of url: WebURL) -> Bool {
+    /// Returns the file without its `LocalLinks` if so.
+    static func original(of file: [UInt8], _ url: WebURL) -> [UInt8]? {
+        if isUnedited(file, of: url) { return file }
+        let restored: [UInt8] = LocalLinks.removing(from: file)
+        return isUnedited(restored, of: url) ? restored : nil
+    }
+
+    /// The URL that a file's front matter names.
+    static func url(in file: [UInt8]) -> WebURL? {
+        let prefix = "url: \"".utf8
+        guard let line = frontMatter(of: file).first, line.starts(with: prefix) else { return nil }
+        let quoted = String(decoding: line.dropFirst(prefix.count).dropLast(), as: UTF8.self)
+        return try? WebURL(quoted.replacing("\\\\", with: "\\"))
+    }
+
+    /// Nil for anything but a regular file of a page's size. It blocks.
+    static func read(_ path: String) -> [UInt8]? {
+        var status = stat()
+        guard unsafe lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG,
+            status.st_size <= 256 << 20
+        else { return nil }
+        return try? FileDescriptor(path, flags: O_RDONLY).read(bytesMax: status.st_size)
+    }
+
+    private static func isUnedited(_ file: [UInt8], of url: WebURL) -> Bool {
         guard let end = file.firstRange(of: Array("\n---\n\n".utf8))?.upperBound else { return false }
         let found = frontMatter(of: file)
         let names = ["url", "title", "content_hash", PageContent.leftOutField] + PageMetadata.fieldNames
@@ -80,15 +105,25 @@ struct MarkdownFile: Sendable {
 
     /// Writes the file unless the page has one already. If that one differs, the output gets its replacement.
     func writeIfNew(_ output: inout NodeOutput) async throws(SinkError) -> SavedFile {
-        guard let existing = try await writer.existingFile(for: text) else { return try await write() }
+        guard let existing = try await existingFile() else { return try await write() }
         if !existing.isSame { output.notes[.replacement] = self }
         return existing.file
     }
 
     /// Writes the file unless it has this text already.
     func update() async throws(SinkError) -> SavedFile {
-        if let existing = try await writer.existingFile(for: text), existing.isSame { return existing.file }
+        if let existing = try await existingFile(), existing.isSame { return existing.file }
         return try await write()
+    }
+
+    /// The page's file, and whether it has this text apart from its `LocalLinks`.
+    private func existingFile() async throws(SinkError) -> (file: SavedFile, isSame: Bool)? {
+        guard let existing = try await writer.existingFile(for: text) else { return nil }
+        guard !existing.isSame else { return existing }
+        let path: String = directory + "/" + existing.file.path
+        return (
+            existing.file, await BlockingPool.disk.run { Self.read(path).map(LocalLinks.removing) == text }
+        )
     }
 }
 

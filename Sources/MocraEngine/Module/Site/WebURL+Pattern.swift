@@ -17,6 +17,9 @@ extension WebURL {
         return kinds.joined(separator: "/") + (names.isEmpty ? "" : "?" + names.joined(separator: "&"))
     }
 
+    /// As `patternShape`, without the names of the parameters.
+    var coarseShape: String { patternShape.prefix { $0 != "?" } + (query == nil ? "" : "?") }
+
     /// A pattern that means the same on many hosts: the names of the parameters, a wiki namespace such as
     /// `Special:`, or an index file. Nil for an ordinary path.
     var commonPattern: UInt64? {

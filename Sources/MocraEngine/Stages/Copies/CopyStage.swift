@@ -1,45 +1,38 @@
 import MocraFastPath
 import Synchronization
 
-/// Drops the items of pages that copy their canonical page, in a site crawl without a history.
+/// Applies `CopyRules` in a site crawl without a history.
 ///
-/// The item of a page that arrives before its canonical one is held until the run has no other work, or
-/// reaches a limit. A shard and an in-memory run have no such moment, and write that item at once.
+/// The item of a page that a later one may replace is held until the run has no other work, or reaches a
+/// limit. A shard and an in-memory run have no such moment, and decide at once.
 ///
 /// ```
 /// meta "text/" | URL's fingerprint    the DocumentText of a page with an item
 /// meta "copy/" | URL's fingerprint    module | the page's identity | its item | HeldCopy
 /// ```
-final class CopyStage: Feature, ResponseStage, VerdictStage {
-    private struct Judge: CopyJudge {
-        let stage: CopyStage
-        let module: Int
-
-        func fate(of copy: HeldCopy) throws(StoreError) -> CopyFate {
-            if let original = try stage.text(of: copy.canonical) {
-                return copy.text.isCopy(of: original) ? .drop : .write
-            }
-            let mayArrive = stage.context.isInScope(copy.canonical, module: module, isSeed: false)
-            return mayArrive && stage.holdingStore != nil ? .hold : .write
-        }
-    }
-
+final class CopyStage: Feature, ResponseStage, VerdictStage, KeptPages {
     private struct HeldItem: Sendable {
         let module: Int
         let page: URLFingerprint
         let line: [UInt8]
         let copy: HeldCopy
+
+        init(_ value: RawSpan, moduleCount: Int) throws(RowError) {
+            var reader = RowReader(value)
+            module = try reader.count()
+            guard module < moduleCount else { throw RowError(reason: "an unknown module", offset: 0) }
+            page = URLFingerprint(high: try reader.sortable64(), low: try reader.sortable64())
+            line = try reader.blob()
+            copy = try HeldCopy(&reader)
+        }
     }
 
-    /// An in-memory run remembers only the recent pages that have at most this many blocks.
-    private static let recentBlocksMax: Int = 512
-    private static let chunkBytesMax: Int = 4 << 20
-    private static let chunkRowsMax: Int = 64
     private static let holdsMark: String = "held copies"
 
     private let context: FeatureContext
     /// By module.
     private let applies: [Bool]
+    /// For an in-memory run, and until a page's commit is done.
     private let recent: SharedRecentTable<DocumentText> = SharedRecentTable(generationMax: 4_096)
     private let releasing: Mutex<Task<Void, Never>?> = Mutex(nil)
 
@@ -54,6 +47,13 @@ final class CopyStage: Feature, ResponseStage, VerdictStage {
 
     private var holdingStore: FeatureStore? { context.isShard ? nil : context.store }
 
+    var waitsForAll: Bool { holdingStore != nil }
+
+    func fate(of copy: HeldCopy, naming canonical: WebURL) throws(StoreError) -> CopyFate? {
+        guard waitsForAll else { return nil }
+        return try text(of: canonical) == nil ? .hold : nil
+    }
+
     // MARK: Pages
 
     func addStages(to pipeline: Pipeline) {
@@ -62,7 +62,9 @@ final class CopyStage: Feature, ResponseStage, VerdictStage {
     }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-        if applies[attempt.module] { attempt.notes[.copyJudge] = Judge(stage: self, module: attempt.module) }
+        if applies[attempt.module] {
+            attempt.notes[.copyJudge] = CopyRules(context, module: attempt.module, self)
+        }
         return .next
     }
 
@@ -80,22 +82,24 @@ final class CopyStage: Feature, ResponseStage, VerdictStage {
             copy.write(to: &row)
             attempt.output.replaceItems(with: ItemBatch())
             context.marks.insert(Self.holdsMark)
-        } else if context.store != nil {
-            text.write(to: &row)
         } else {
-            if text.blockCount <= Self.recentBlocksMax {
+            if text.blocks.count <= TextIndex.recentBlocksMax {
                 recent.update(attempt.url.fingerprint.low, default: text) { $0 = text }
             }
-            return verdict
+            guard context.store != nil else { return verdict }
+            text.write(to: &row)
         }
         let key = Self.key(attempt.output.notes[.heldCopy] == nil ? "text" : HeldCopy.rowName, attempt.url)
         attempt.changes.append { [bytes = row.bytes] batch, _ in batch.put(.meta, key, bytes) }
         return verdict
     }
 
-    private func text(of url: WebURL) throws(StoreError) -> DocumentText? {
-        guard let store = context.store?.rows else { return recent[url.fingerprint.low] }
-        guard let bytes = try store.value(.meta, Self.key("text", url)) else { return nil }
+    func text(of url: WebURL) throws(StoreError) -> DocumentText? {
+        if let text = recent[url.fingerprint.low] { return text }
+        guard let store = context.store?.rows, let bytes = try store.value(.meta, Self.key("text", url))
+        else {
+            return nil
+        }
         do throws(RowError) {
             var reader = unsafe RowReader(bytes.span.bytes)
             return try DocumentText(&reader)
@@ -113,7 +117,7 @@ final class CopyStage: Feature, ResponseStage, VerdictStage {
     func continueRun() -> Bool {
         guard let store = holdingStore, context.stopCause == nil, !context.hasWorkSetAside,
             // The release reports a row that cannot be read.
-            (try? heldItems(in: store, from: nil))?.isEmpty != true
+            (try? turns(in: store, countMax: 1))?.isEmpty != true
         else { return false }
         releasing.withLock { task in
             guard task == nil, let hold = context.holdFromOutside() else { return }
@@ -135,49 +139,65 @@ final class CopyStage: Feature, ResponseStage, VerdictStage {
     }
 
     private func releaseAll(_ store: FeatureStore) async throws {
-        var start: [UInt8]?
-        while case let items = try heldItems(in: store, from: start), let last = items.last {
-            try Task.checkCancellation()
-            try await withThrowingTaskGroup(of: Void.self) { group in
-                for item in items { group.addTask { try await self.release(item, store) } }
-                try await group.waitForAll()
+        while case var rest = try turns(in: store, countMax: CopyRelease.orderedMax)[...], !rest.isEmpty {
+            while !rest.isEmpty {
+                try Task.checkCancellation()
+                var items: [HeldItem] = []
+                var bytes: Int = 0
+                while !CopyRelease.isFull(items.count, bytes: bytes), let url = rest.popFirst() {
+                    try store.rows.scanMeta(HeldCopy.rowName, from: Self.key(HeldCopy.rowName, url)) {
+                        _, value throws(RowError) in
+                        items.append(try HeldItem(value, moduleCount: applies.count))
+                        bytes += value.byteCount
+                        return false
+                    }
+                }
+                for (module, own) in Dictionary(grouping: items, by: \.module) {
+                    try await release(own, CopyRelease(CopyRules(context, module: module, self)), store)
+                }
+                if !store.outbox.hasRoom, !context.hasEnded { await store.outbox.waitForRoom() }
             }
-            if !store.outbox.hasRoom, !context.hasEnded { await store.outbox.waitForRoom() }
-            start = Self.key(HeldCopy.rowName, last.copy.url) + [0]
         }
     }
 
-    /// A held page never counts as an original, so two pages that name each other both get their items.
-    private func release(_ item: HeldItem, _ store: FeatureStore) async throws {
+    private func release(_ items: [HeldItem], _ release: CopyRelease, _ store: FeatureStore) async throws {
+        var release: CopyRelease = release
+        let decisions: [Bool] = try items.map { try release.keeps($0.copy) }
+        try await release.storeLessons()
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            for (item, isKept) in zip(items, decisions) {
+                group.addTask { try await self.commit(item, isKept: isKept, store) }
+            }
+            try await group.waitForAll()
+        }
+    }
+
+    private func commit(_ item: HeldItem, isKept: Bool, _ store: FeatureStore) async throws {
         var items = ItemBatch()
+        var text = RowWriter()
         let duplicates = context.modules[item.module].taskRules.notes[.duplicates]
-        if try text(of: item.copy.canonical).map(item.copy.text.isCopy) != true,
-            let line = try await item.copy.publish(item.line, duplicates, tracksChanges: false)
-        {
+        if isKept, let line = try await item.copy.publish(item.line, duplicates, tracksChanges: false) {
             items = ItemBatch(lines: line, count: 1)
             items.source = context.itemSource(page: item.page, module: item.module)
+            item.copy.text.write(to: &text)
         }
-        try await store.commit(host: item.copy.url.host) { [items] batch, effects in
+        try await store.commit(host: item.copy.url.host) { [items, bytes = text.bytes] batch, effects in
             batch.delete(.meta, Self.key(HeldCopy.rowName, item.copy.url))
+            if !items.isEmpty { batch.put(.meta, Self.key("text", item.copy.url), bytes) }
             effects.items = items
             effects.droppedCount = items.isEmpty ? 1 : 0
         }
     }
 
-    /// The next held items, in bounded memory.
-    private func heldItems(in store: FeatureStore, from start: [UInt8]?) throws(StoreError) -> [HeldItem] {
-        var items: [HeldItem] = []
-        var bytes = 0
-        try store.rows.scanMeta(HeldCopy.rowName, from: start) { _, value throws(RowError) in
-            var reader = RowReader(value)
-            let module = try reader.count()
-            guard module < applies.count else { throw RowError(reason: "an unknown module", offset: 0) }
-            let page = URLFingerprint(high: try reader.sortable64(), low: try reader.sortable64())
-            let line = try reader.blob()
-            items.append(HeldItem(module: module, page: page, line: line, copy: try HeldCopy(&reader)))
-            bytes += value.byteCount
-            return items.count < Self.chunkRowsMax && bytes < Self.chunkBytesMax
+    /// The URLs of some held items, in the order of their decisions.
+    private func turns(in store: FeatureStore, countMax: Int) throws(StoreError) -> [WebURL] {
+        let rules: [CopyRules] = applies.indices.map { CopyRules(context, module: $0, self) }
+        var turns: [(turn: CopyRelease.Turn, url: WebURL)] = []
+        try store.rows.scanMeta(HeldCopy.rowName, from: nil) { _, value throws(RowError) in
+            let item = try HeldItem(value, moduleCount: applies.count)
+            turns.append((CopyRelease.Turn(item.copy, rules[item.module]), item.copy.url))
+            return turns.count < countMax
         }
-        return items
+        return turns.sorted { $0.turn < $1.turn }.map(\.url)
     }
 }

@@ -16,6 +16,8 @@ final class DocumentOrder: Feature {
     let profiles: @Sendable () -> [Profile]
     let reader: LinkReader
     let rows: SiteRows?
+    /// Nil without `frontier.documents`.
+    let index: TextIndex?
     /// The views that this process has fetched, and that gave an item.
     private let views: Atomic<Int> = Atomic(0)
     private let streak: Atomic<Int> = Atomic(0)
@@ -34,14 +36,19 @@ final class DocumentOrder: Feature {
         }
         self.context = context
         profiles = try ProfileFile.profiles(context.plan.configuration.frontier.profile)
-        reader = LinkReader(context, isWatched, profiles, applications)
         rows = SiteRows(context, options)
+        let facts = SiteFacts(rows)
+        reader = LinkReader(context, isWatched, profiles, applications, LinkIndex(facts: facts))
+        let index: TextIndex? = settings.wantsDocuments ? TextIndex(facts, SitemapEntries(rows)) : nil
+        self.index = index
+        context.shared { TextIndex.Slot() }.index.withLock { $0 = index }
     }
 
     func addStages(to pipeline: Pipeline) {
         let stage = DocumentStage(self)
         pipeline.turn = stage
-        if context.plan.configuration.frontier.wantsDocuments { pipeline.decision.append(stage.missingPages) }
+        // A page that a stage takes for a login form still shows what its return address does.
+        if let sampler = stage.sampler { pipeline.response.append(sampler) }
         // A page's text and the texts of its links are read from its tree.
         pipeline.modulesWithTrees += context.modules.indices.filter(context.wantsDocuments)
         pipeline.document.append(stage)
@@ -88,5 +95,12 @@ extension RunSummary {
         warnings.contains {
             $0.code == CrawlWarning.wastedRequestsCode && $0.subject == CrawlWarning.limitSubject
         }
+    }
+
+    /// Says how many URLs `frontier.documents` has left out. Nil without that setting.
+    var leftOutNotice: RunNotice? {
+        guard progress.counters.rules[.leavesURLsOut].matched > 0 else { return nil }
+        let count: Int = warnings.filter { $0.code == CrawlWarning.leftOutCode }.reduce(0) { $0 + $1.count }
+        return RunNotice(url: "", kind: "documents", message: "left out \(HumanText.count(count, "URL"))")
     }
 }

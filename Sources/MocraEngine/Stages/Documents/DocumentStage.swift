@@ -12,43 +12,25 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         var isNofollow: Bool = false
     }
 
-    /// Reads the directives of missing pages, which never reach the document phase. A tool often has status
-    /// 404 if it has nothing to show.
-    final class MissingPages: ResponseStage {
-        /// Set for those that are `noindex`.
-        fileprivate var isNofollow: PageNotes<Bool> = PageNotes()
-
-        func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-            if response.status == 404, response.bodyBytes < ParserPool.bodyBytesMin,
-                response.robots.forbidsIndexing(at: response.fetchedAt)
-            {
-                isNofollow[attempt.id] = response.robots.nofollow
-            }
-            return .next
-        }
-    }
-
     /// How many levels likely documents may get ahead of their host's other links.
     private static let leadLevelsMax: Int = 16
 
-    let missingPages: MissingPages = MissingPages()
+    /// Nil without `frontier.documents`.
+    let sampler: GroupSampler?
     private let order: DocumentOrder
     private let settings: FrontierConfiguration
     private var yields: YieldMachine = YieldMachine()
-    private var samples: PatternSamples
     private var accounts: ListAccounts
     private var readings: PageNotes<Reading> = PageNotes()
     private var exclusions: PageNotes<CrawlWarning> = PageNotes()
-    private var listed: SitemapEntries
     /// By host, whether the links of its last page may still be on their way to the frontier.
     private var isUnsettled: RecentTable<Bool> = RecentTable(generationMax: 1 << 12)
 
     init(_ order: DocumentOrder) {
         self.order = order
         settings = order.context.plan.configuration.frontier
-        samples = PatternSamples(order.rows)
+        sampler = order.index.map { GroupSampler(order.context, $0.links) }
         accounts = ListAccounts(order.rows)
-        listed = SitemapEntries(order.context)
     }
 
     // MARK: Turns
@@ -58,9 +40,14 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
     > {
         let page: PendingRequest = entry.payload
         guard entry.isJudged, order.isWatched[page.moduleIndex], page.nodeIndex == 0,
-            page.request.priority == 0, !page.isRedirect
+            page.request.priority == 0
         else { return .fetch(isWasteful: false) }
         let note: LinkNote? = LinkNote(page.request)
+        guard !page.isRedirect else {
+            // It has only inherited any other note.
+            let own: LinkNote = note.flatMap { $0.kind == .returning ? $0 : nil } ?? LinkNote()
+            return sampledTurn(of: id, entry, own, isHostBusy: isHostBusy) ?? .fetch(isWasteful: false)
+        }
         if yieldsToShallowerLinks(entry, note) { return .later(page, priority: LinkNote.priorityMin) }
         guard let note else {
             guard entry.priority == 0, settings.ranksLinks, yields.isSuspect(entry.url, nil) else {
@@ -92,10 +79,13 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
     private func exclusion(of id: RequestID, _ entry: Entry, _ note: LinkNote, isHostBusy: Bool)
         -> Turn<PendingRequest>?
     {
-        let (url, hash): (WebURL, UInt64) = (entry.url, entry.url.fingerprint.low)
-        guard note.kind != .link || note.isAboutPage, !listed.contains(hash) else { return nil }
-        // A resume may have other profiles.
-        if note.kind != .link, profile(of: note)?.kind(of: url, base: note.base) != note.kind { return nil }
+        let url: WebURL = entry.url
+        if note.kind == .view || note.kind == .list {
+            // A resume may have other profiles.
+            guard let profile = profile(of: note), !isListed(url),
+                note.isInViewNamespace || profile.kind(of: url, base: note.base) == note.kind
+            else { return nil }
+        }
         switch note.kind {
         case .view: return leaveOut(id, url, note)
         case .sitemap: return nil
@@ -105,31 +95,22 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
             let isCovered: Bool? = accounts.covers(url, note)
             if isCovered != false, mustWait(url.host, isBusy: isHostBusy) { return .wait }
             return isCovered == true ? leaveOut(id, url, note) : nil
-        case .link:
-            guard let next = nextTier(entry, note, isNamed: order.reader.named[hash] != nil) else {
-                return nil
-            }
-            guard note.tier == .last else { return later(entry, note, next) }
-            return mustWait(url.host, isBusy: isHostBusy) ? .wait : leaveOut(id, url, note)
+        case .link, .recombined, .returning: return sampledTurn(of: id, entry, note, isHostBusy: isHostBusy)
         }
     }
 
-    /// The tier that a URL of a closed pattern goes to. Nil if it is fetched.
-    private func nextTier(_ entry: Entry, _ note: LinkNote, isNamed: Bool) -> LinkNote.Tier? {
-        samples.update(note.patternKey(of: entry.url)) { machine in
-            if note.tier == .new, let parent = entry.subject.parent {
-                machine.linked(from: parent.fingerprint.low)
-            }
-            guard machine.isClosed, !note.isNamed, !isNamed else { return nil }
-            switch note.tier {
-            case .new, .unnamed, .suspect:
-                machine.park()
-                return .audit
-            case .audit: return machine.takesSample() ? nil : .last
-            case .last: return .last
-            }
+    /// The turn of a URL in a closed group. Nil if it is fetched.
+    private func sampledTurn(of id: RequestID, _ entry: Entry, _ note: LinkNote, isHostBusy: Bool)
+        -> Turn<PendingRequest>?
+    {
+        guard let sampler, !isListed(entry.url), let place = sampler.nextPlace(of: entry, note) else {
+            return nil
         }
+        guard note.tier == .last, note.kind == place.kind else { return later(entry, place, place.tier) }
+        return mustWait(entry.url.host, isBusy: isHostBusy) ? .wait : leaveOut(id, entry.url, note)
     }
+
+    private func isListed(_ url: WebURL) -> Bool { order.index?.listed.contains(url.fingerprint.low) == true }
 
     /// Whether a sample, a sitemap or a page that they lead to may still change what is known about the host.
     private func mustWait(_ host: Substring, isBusy: Bool) -> Bool {
@@ -181,31 +162,32 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         if case .filter(.filter) = verdict, let warning = exclusions[attempt.id] {
             attempt.services.count { $0.warn(warning) }
         }
-        guard case .commit = verdict else { return verdict }
-        if settings.wantsDocuments {
-            isUnsettled.update(attempt.url.host.stableHash, default: true) { $0 = true }
-            if attempt.page.nodeIndex != 0 || attempt.page.isStart { listed.add(entriesOf: attempt) }
-        }
-        // The target of a redirect only inherits the note.
-        guard attempt.page.nodeIndex == 0, !attempt.page.isRedirect else { return verdict }
-        if let note, let isNofollow = missingPages.isNofollow[attempt.id], isNofollow || note.isNofollow {
-            samples.count(attempt, for: note.patternKey(of: attempt.url), isRefusal: true)
-        } else if attempt.decision == .parse || attempt.next != nil {
-            // Other errors say nothing about a pattern, and an earlier pass has counted an unmodified page.
-            learn(from: attempt, note)
-        }
+        if let index = order.index { remember(verdict, attempt, note, index) }
+        // The target of a redirect only inherits the note, and an error says nothing about a pattern.
+        guard case .commit = verdict, attempt.page.nodeIndex == 0, !attempt.page.isRedirect,
+            attempt.decision == .parse || attempt.next != nil
+        else { return verdict }
+        let hasItem: Bool = attempt.output.skips[.noindex] == nil
+        yields.fetched(attempt.url, note, isBarren: !hasItem || readings[attempt.id]?.isCopy == true)
+        let wasPutLast: Bool = LinkNote.Tier.demoted ~= attempt.entry.priority || note?.tier == .suspect
+        order.count(isView: note?.kind == .view, hasItem: hasItem, wasPutLast: wasPutLast)
         return verdict
     }
 
-    private func learn(from attempt: Attempt, _ note: LinkNote?) {
-        let reading: Reading = readings[attempt.id] ?? Reading()
-        let hasItem: Bool = attempt.output.skips[.noindex] == nil
-        yields.fetched(attempt.url, note, isBarren: !hasItem || reading.isCopy)
-        let wasPutLast: Bool = LinkNote.Tier.demoted ~= attempt.entry.priority || note?.tier == .suspect
-        order.count(isView: note?.kind == .view, hasItem: hasItem, wasPutLast: wasPutLast)
-        guard settings.wantsDocuments, let note else { return }
-        let isRefusal: Bool = !hasItem && (reading.isNofollow || note.isNofollow)
-        samples.count(attempt, for: note.patternKey(of: attempt.url), isRefusal: isRefusal)
-        if !isRefusal, let source = note.source { samples.count(attempt, for: source, isRefusal: false) }
+    /// Adds what a page has taught a crawl for documents to the page's commit.
+    private func remember(_ verdict: Verdict, _ attempt: Attempt, _ note: LinkNote?, _ index: TextIndex) {
+        var lessons: SiteFacts.Lessons = attempt.output.notes[.lessons] ?? SiteFacts.Lessons()
+        if attempt.page.isStart { attempt.ruleCounts.append(RuleCount(.leavesURLsOut)) }
+        if case .commit = verdict {
+            isUnsettled.update(attempt.url.host.stableHash, default: true) { $0 = true }
+            if attempt.page.nodeIndex != 0 || attempt.page.isStart { index.listed.add(entriesOf: attempt) }
+            if let target = attempt.next?.request.url { index.add(alias: attempt.url, of: target, &lessons) }
+        }
+        if attempt.page.nodeIndex == 0 {
+            let refuses: Bool =
+                attempt.output.skips[.noindex] != nil && readings[attempt.id]?.isNofollow == true
+            sampler?.review(verdict, attempt, note, refuses: refuses, &lessons)
+        }
+        if let change = index.facts.change(for: lessons) { attempt.changes.append(change) }
     }
 }

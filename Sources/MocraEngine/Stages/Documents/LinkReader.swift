@@ -12,6 +12,9 @@ final class LinkReader: OutputStage {
         let isNofollow: Bool
         var isNamed: Bool = false
         var isKept: Bool = false
+        var isNext: Bool = false
+        /// The hash of the whole text that names the URL.
+        var name: UInt64?
     }
 
     private static let anchors: HTMLSelector = HTMLSelector(literal: "a[href], area[href]")
@@ -19,9 +22,6 @@ final class LinkReader: OutputStage {
     private static let queryLinksMin: Int = 2
     /// The pages that are read in a crawl without a delay.
     private static let unpacedPagesMax: Int = 1_000
-
-    /// The hashes of the URLs that a named link has led to, under `frontier.documents`.
-    let named: SharedRecentTable<Bool> = SharedRecentTable(generationMax: 1 << 17)
 
     private let context: FeatureContext
     private let profiles: @Sendable () -> [Profile]
@@ -31,14 +31,14 @@ final class LinkReader: OutputStage {
     private let wantsDocuments: Bool
     private let pagesLeft: Atomic<Int>
     private let dynamicHosts: SharedRecentTable<Bool> = SharedRecentTable(generationMax: 1 << 12)
-    /// By the hash of a host and a link's text, that of the first URL which had the text.
-    private let names: SharedRecentTable<UInt64> = SharedRecentTable(generationMax: 1 << 17)
+    private let links: LinkIndex
 
     /// - Parameter isWatched: By module.
     init(
         _ context: FeatureContext, _ isWatched: [Bool], _ profiles: @escaping @Sendable () -> [Profile],
-        _ applications: Applications?
+        _ applications: Applications?, _ links: LinkIndex
     ) {
+        self.links = links
         let settings: FrontierConfiguration = context.plan.configuration.frontier
         self.context = context
         self.profiles = profiles
@@ -82,18 +82,51 @@ final class LinkReader: OutputStage {
             application = profile.application(of: document, at: page)
         }
         if let application { applications?.add(application) }
-        output.annotateLinks(with: notes(for: response, in: application, output, module: module))
+        var lessons: SiteFacts.Lessons = output.notes[.lessons] ?? SiteFacts.Lessons()
+        let (labels, urls) = labels(in: document, on: page, kept: application?.profile.kept, &lessons)
+        if wantsDocuments {
+            index(urls, labels, of: response, &output, &lessons)
+            output.notes[.lessons] = lessons
+        }
+        output.annotateLinks(with: notes(for: response, labels, in: application, output, module: module))
         guard let application, let sitemap = ListAccounts.request(for: application, context, module: module),
             case let requests = output.requests, requests.contains(where: { LinkNote($0)?.kind == .list })
         else { return }
         output = output.replacing(requests: requests + [sitemap], items: output.items)
     }
 
+    /// Notes how the page links to each URL. Only a view has links that may be left out.
+    private func index(
+        _ urls: [WebURL], _ labels: [UInt64: Label], of response: borrowing Response,
+        _ output: inout NodeOutput, _ lessons: inout SiteFacts.Lessons
+    ) {
+        let (page, link): (WebURL, WebURL) = (response.url, response.redirectChain.first ?? response.url)
+        let hasText: Bool = output.skips[.noindex] == nil && output.notes[.novelty] != .little
+        let isView: Bool = !hasText && response.parent != nil && !isNamedDocument(link)
+        for url in urls {
+            guard let label = labels[url.fingerprint.low] else { continue }
+            let isNew: Bool = links.add(
+                url, from: page, name: label.name,
+                isWanted: {
+                    !isView || label.isKept || label.isNext || url.isNextPage(of: page, label: label.text)
+                }, &lessons)
+            // A sample that leads to something new speaks for its group.
+            if isNew, !hasText, label.isNamed, url.path != page.path { output.notes[.novelty] = .brief }
+        }
+    }
+
+    /// Whether a link names the page. A known page's filter, such as "Red (3)", does not count.
+    private func isNamedDocument(_ url: WebURL) -> Bool {
+        guard links.isNamed(url.fingerprint.low, host: url.hostHash) else { return false }
+        return url.query == nil || (try? WebURL(url.origin + url.path)).map(links.isKnown) != true
+    }
+
     private func notes(
-        for response: borrowing Response, in application: Application?, _ output: NodeOutput, module: Int
+        for response: borrowing Response, _ labels: [UInt64: Label], in application: Application?,
+        _ output: NodeOutput, module: Int
     ) -> LinkAnnotator {
         let page: WebURL = response.url
-        let labels: [UInt64: Label] = labels(in: response.document, on: page, kept: application?.profile.kept)
+        let namespace: String? = application?.profile.viewNamespace(in: response.document)
         let canonical: WebURL? = response.scan.summary.canonical.flatMap { try? WebURL($0) }
         let subjects: [PageSubject] = [page, canonical].compactMap { $0.map(PageSubject.init) }
         let saving: FileSaving? = context.modules[module].nodes[0].rules?.saving
@@ -108,7 +141,7 @@ final class LinkReader: OutputStage {
             note.isAboutPage = subjects.contains { $0.isSubject(of: url) }
             note.source = source
             if let application, label?.isKept != true, !Self.isWantedFile(url, saving) {
-                note.classify(url, in: application)
+                note.classify(url, in: application, namespace: namespace)
             }
             // Such a link is like any without a note, which is cheaper to store.
             let isOrdinary: Bool = note.kind == .link && note.priority(of: url) == 0 && !note.isAboutPage
@@ -120,8 +153,11 @@ final class LinkReader: OutputStage {
         url.query == nil && saving?.showsWantedFile(url) == true
     }
 
-    /// By the hashes of the links' `canonicalView`s.
-    private func labels(in document: HTMLDocument, on page: WebURL, kept: HTMLSelector?) -> [UInt64: Label] {
+    /// The links' distinct `canonicalView`s, and their labels by the hashes of those.
+    private func labels(
+        in document: HTMLDocument, on page: WebURL, kept: HTMLSelector?, _ lessons: inout SiteFacts.Lessons
+    ) -> (labels: [UInt64: Label], urls: [WebURL]) {
+        var urls: [WebURL] = []
         let (base, hostHash): (WebURL, UInt64) = (document.baseURL, page.hostHash)
         let keptNodes: Set<HTMLNode> = Set(kept.map { document.css($0).nodes } ?? [])
         let anchors: [HTMLNode] = document.css(Self.anchors).nodes
@@ -129,38 +165,44 @@ final class LinkReader: OutputStage {
         for anchor in anchors {
             guard let url = document.resolve(anchor["href"] ?? "", against: base), url.hasHost(of: page)
             else { continue }
-            let hash: UInt64 = url.canonicalView.fingerprint.low
+            let view: WebURL = url.canonicalView
+            let hash: UInt64 = view.fingerprint.low
+            if labels[hash] == nil { urls.append(view) }
             var text: String = anchor.meteredText
             // Its ASCII white space is collapsed already.
             if !text.utf8.span.isWithin(0x20...0x7E) {
                 text = text.split(whereSeparator: \.isWhitespace).joined(separator: " ")
             }
             if text.hasPrefix("/") || text.hasPrefix("http://") || text.hasPrefix("https://") { text = "" }
-            let isNofollow: Bool =
-                anchor["rel"]?.lowercased().split(whereSeparator: \.isWhitespace).contains("nofollow") == true
+            let relations: [Substring] =
+                anchor["rel"]?.lowercased().split(whereSeparator: \.isWhitespace) ?? []
+            let isNofollow: Bool = relations.contains("nofollow")
             let isShort: Bool = text.utf8.count <= LinkNote.textMax
             var label: Label =
                 labels[hash]
                 ?? Label(
                     text: isShort ? text : String(text.unicodeScalars.prefix(LinkNote.textMax)),
                     isNofollow: isNofollow)
-            if !text.isEmpty,
-                names.update(text[...].stableHash ^ hostHash, default: hash, { $0 == hash }),
-                !isNofollow
-            {
+            let name: UInt64 = text[...].stableHash
+            if !text.isEmpty, links.claim(name, for: hash, host: hostHash, &lessons), !isNofollow {
                 label.isNamed = true
-                if wantsDocuments { named.update(hash, default: true) { _ in } }
+                label.name = label.name ?? name
             }
+            if relations.contains("next") { label.isNext = true }
             if keptNodes.contains(anchor) { label.isKept = true }
             labels[hash] = label
         }
-        return labels
+        return (labels, urls)
     }
 }
 
 extension LinkNote {
-    fileprivate mutating func classify(_ url: WebURL, in application: Application) {
+    fileprivate mutating func classify(_ url: WebURL, in application: Application, namespace: String?) {
         kind = application.profile.kind(of: url, base: application.base.path)
+        if kind == .link, let namespace, Profile.isIn(namespace: namespace, url) {
+            kind = .view
+            isInViewNamespace = true
+        }
         guard kind != .link else { return }
         profile = application.profile.name
         base = String(application.base.path)

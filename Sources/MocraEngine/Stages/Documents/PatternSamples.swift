@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// The `SamplingMachine` of each recent pattern. Those that may close are stored, and read again when needed.
+/// The `SamplingMachine` of each recent group. Those that may close are stored, and read again when needed.
 ///
 /// Isolation: the lane that owns it.
 struct PatternSamples {
@@ -9,40 +9,50 @@ struct PatternSamples {
 
     init(_ rows: SiteRows?) { self.rows = rows }
 
-    mutating func update<Result>(_ pattern: UInt64, _ change: (inout SamplingMachine) -> Result) -> Result {
+    mutating func update<Result>(_ group: SampledGroup, _ change: (inout SamplingMachine) -> Result) -> Result
+    {
         let rows: SiteRows? = rows
-        return machines.update(pattern, default: Self.stored(pattern, in: rows) ?? SamplingMachine(), change)
+        return machines.update(
+            group.key, default: Self.stored(group, in: rows) ?? SamplingMachine(group.kind), change)
     }
 
-    /// Counts a page for a pattern, and stores the result with the page.
-    mutating func count(_ attempt: Attempt, for pattern: UInt64, isRefusal: Bool) {
-        let changed: SamplingMachine? = update(pattern) { machine in
+    /// Counts a page for a group, and stores the result with the page.
+    mutating func count(_ attempt: Attempt, for group: SampledGroup, _ event: (inout SamplingMachine) -> Void)
+    {
+        let changed: SamplingMachine? = update(group) { machine in
             guard !machine.hasException else { return nil }
-            machine.fetched(isRefusal: isRefusal)
+            event(&machine)
             return machine
         }
-        guard let rows, let machine = changed, machine.linkingPages > 0 else { return }
+        guard let rows, let machine = changed, machine.linkingPages > 0 || group.kind != .link else { return }
         attempt.changes.append(
-            rows.change("pattern/\(pattern)") { writer in
+            rows.change("pattern/\(group.key)") { writer in
                 writer.number(machine.linkingPages)
                 writer.number(machine.refusals)
                 writer.byte(machine.hasException ? 1 : 0)
                 writer.number(rows.run)
-                for count in [machine.audit.parked, machine.audit.passed, machine.audit.samples] {
+                let audit: SamplingMachine.Audit = machine.audit
+                for count in [audit.parked, audit.passed, audit.samples, audit.credit] {
                     writer.number(count)
                 }
+                writer.number(machine.text)
             })
     }
 
-    private static func stored(_ pattern: UInt64, in rows: SiteRows?) -> SamplingMachine? {
-        rows?.read("pattern/\(pattern)") { reader throws(RowError) in
-            var machine = SamplingMachine()
+    private static func stored(_ group: SampledGroup, in rows: SiteRows?) -> SamplingMachine? {
+        rows?.read("pattern/\(group.key)") { reader throws(RowError) in
+            var machine = SamplingMachine(group.kind)
             machine.linkingPages = try reader.count()
             machine.refusals = try reader.count()
             machine.hasException = try reader.byte() == 1
-            guard try reader.number() == rows?.run else { return machine }
-            machine.audit = SamplingMachine.Audit(
+            let run: UInt64 = try reader.number()
+            var audit = SamplingMachine.Audit(
                 parked: try reader.count(), passed: try reader.count(), samples: try reader.count())
+            if !reader.isAtEnd {
+                audit.credit = try reader.count()
+                machine.text = try reader.number()
+            }
+            if run == rows?.run { machine.audit = audit }
             return machine
         }
     }

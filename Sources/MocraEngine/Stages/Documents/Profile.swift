@@ -42,6 +42,8 @@ struct Profile: Sendable {
     var reachesBeyondBase: Bool = false
     /// The links that are neither views nor lists, whatever their URLs.
     var kept: HTMLSelector?
+    /// An element whose `value` is a page's name in the namespace of the views, such as `Spezial:Suche`.
+    var namespaceElement: HTMLSelector?
     var sitemap: Sitemap?
     var changes: ChangeSource?
 
@@ -69,6 +71,20 @@ struct Profile: Sendable {
         }
         if views.firstMatch(in: target.span, isPath: true) != nil { return .view }
         return lists.firstMatch(in: target.span, isPath: true) != nil ? .list : .link
+    }
+
+    /// The name that the namespace of the views has in the page's language, with its colon.
+    func viewNamespace(in document: HTMLDocument) -> String? {
+        guard let value = namespaceElement.flatMap({ document.css($0).nodes.first })?["value"],
+            let colon = value.firstIndex(of: ":"), colon != value.startIndex
+        else { return nil }
+        return value[...colon].replacing(" ", with: "_") + ""
+    }
+
+    /// Whether a segment or a value of the URL begins with the name.
+    static func isIn(namespace: String, _ url: WebURL) -> Bool {
+        let target: String = url.requestTarget.formDecoded
+        return target.contains("/" + namespace) || target.contains("title=" + namespace)
     }
 
     private static func base(by mark: Mark, _ node: HTMLNode, in document: HTMLDocument, at page: WebURL)

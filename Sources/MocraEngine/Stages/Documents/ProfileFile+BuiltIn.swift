@@ -35,7 +35,14 @@ extension ProfileFile {
           '^/index\.php.*[?&](curid|diff|mobileaction|oldid|printable|redirect|useskin)=',
           '[/=](Special|Especial|Speciaal|Speciale|Specjalna|Spezial|Spécial|Служебная|特別|特殊)(:|%3A)',
         ]
-        keep = 'a[href*=":AllPages"], a[href*=":MyLanguage/"], a[href*=":SpecialPages"]'
+        # The search form names the special pages in the wiki's language.
+        view_namespace = '#searchform input[type=hidden][name=title]'
+        # Special pages have translated names too, so their links are known by their places.
+        keep = '''
+          a[href*=":AllPages"], a[href*=":MyLanguage/"], a[href*=":SpecialPages"],
+          #t-specialpages a, .mw-allpages-nav a, html:not([lang^=en]) #mw-specialpagesgroup-pages + * a,
+          html:not([lang^=en]) .mw-parser-output
+            a:is([href*="?title="], :not([href*="?"])):not([href*="&"], .mw-magiclink-isbn)'''
         changes = { kind = "mediawiki-recent-changes", api = "api.php" }
 
         [[profiles]]

@@ -80,6 +80,7 @@ extension TableReader {
         profile.lists = urlPatterns("lists")
         profile.reachesBeyondBase = flag("beyond_base") ?? false
         profile.kept = selector("keep")
+        profile.namespaceElement = selector("view_namespace")
         if let value = value("sitemap"), var sitemap = table("sitemap", value) {
             let (url, needs) = (sitemap.reference("url"), sitemap.pattern("needs"))
             profile.sitemap = url.map { Profile.Sitemap(url: $0, needs: needs) }

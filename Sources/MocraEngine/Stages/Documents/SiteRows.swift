@@ -6,8 +6,13 @@ import MocraFastPath
 /// meta row "documents/" | name, or with a history: `HistoryKeys.prefix` | 32 | name
 /// ```
 struct SiteRows: Sendable {
-    private let context: FeatureContext
-    private let store: FeatureStore
+    typealias Row = (name: String, bytes: [UInt8])
+
+    /// Identifies the run, for the parts of a row that do not hold in the next pass.
+    let run: UInt64
+    /// Ends the run.
+    let fail: @Sendable (StoreError) -> Void
+    let store: FeatureStore
     private let history: HistoryKeys?
 
     /// Nil for an in-memory run, and without `frontier.documents`.
@@ -15,14 +20,12 @@ struct SiteRows: Sendable {
         guard let store = context.store,
             let index = context.modules.indices.first(where: context.wantsDocuments)
         else { return nil }
-        self.context = context
+        run = "\(context.run)"[...].stableHash
+        fail = { [weak context] in context?.fail(.store($0)) }
         self.store = store
         let module: CompiledModule = context.modules[index]
         history = module.changes == nil ? nil : HistoryOpening.keys(of: module, store, options)
     }
-
-    /// Identifies the run, for the parts of a row that do not hold in the next pass.
-    var run: UInt64 { "\(context.run)"[...].stableHash }
 
     /// Nil without such a row. The crawl learns again what an unreadable one would have told it.
     func read<Value>(_ name: String, _ decode: (inout RowReader) throws(RowError) -> Value) -> Value? {
@@ -33,7 +36,7 @@ struct SiteRows: Sendable {
                 ? store.rows.value(.meta, key(name))
                 : HistoryOpening.database(of: store).value(HistoryKeys.table, key(name))
         } catch {
-            context.fail(.store(error))
+            fail(error)
             return nil
         }
         guard let bytes else { return nil }
@@ -45,11 +48,19 @@ struct SiteRows: Sendable {
     func change(_ name: String, _ encode: (inout RowWriter) -> Void) -> FeatureChange<Void> {
         var writer = RowWriter()
         encode(&writer)
-        return { [key = key(name), value = writer.bytes, isLasting = history != nil] batch, _ in
-            guard isLasting else { return batch.put(.meta, key, value) }
-            var rows = StoreBatch()
-            rows.put(HistoryKeys.table, key, value)
-            batch.append(unprefixed: rows)
+        return change { [bytes = writer.bytes] in [(name, bytes)] }
+    }
+
+    /// The change that writes some rows, which it gets on the store's thread.
+    func change(_ rows: @escaping @Sendable () -> [Row]) -> FeatureChange<Void> {
+        { batch, _ in
+            guard history != nil else {
+                for (name, bytes) in rows() { batch.put(.meta, key(name), bytes) }
+                return
+            }
+            var lasting = StoreBatch()
+            for (name, bytes) in rows() { lasting.put(HistoryKeys.table, key(name), bytes) }
+            batch.append(unprefixed: lasting)
         }
     }
 

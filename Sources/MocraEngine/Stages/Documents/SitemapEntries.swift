@@ -6,18 +6,18 @@ import MocraFastPath
 /// meta "listed/" | URL's hash    empty
 /// ```
 ///
-/// Isolation: the lane that owns it.
-struct SitemapEntries {
+/// Isolation: any thread.
+struct SitemapEntries: Sendable {
     /// Bounds the commit of one sitemap, at several times the size that the protocol allows.
     private static let storedMax: Int = 1 << 18
 
-    private let context: FeatureContext
+    private let rows: SiteRows?
     /// For an in-memory run, and until a sitemap's commit is done.
-    private var recent: RecentTable<Bool> = RecentTable(generationMax: 1 << 17)
+    private let recent: SharedRecentTable<Bool> = SharedRecentTable(generationMax: 1 << 17)
 
-    init(_ context: FeatureContext) { self.context = context }
+    init(_ rows: SiteRows?) { self.rows = rows }
 
-    mutating func add(entriesOf attempt: Attempt) {
+    func add(entriesOf attempt: Attempt) {
         var hashes: [UInt64] = []
         for requests in attempt.output.entrySlices {
             for request in requests where request.node == SitePage.key {
@@ -26,7 +26,7 @@ struct SitemapEntries {
                 if hashes.count < Self.storedMax { hashes.append(hash) }
             }
         }
-        guard context.store != nil, !hashes.isEmpty else { return }
+        guard rows != nil, !hashes.isEmpty else { return }
         attempt.changes.append { [hashes] batch, _ in
             for hash in hashes { batch.put(.meta, Self.key(hash), [UInt8]()) }
         }
@@ -34,11 +34,11 @@ struct SitemapEntries {
 
     func contains(_ hash: UInt64) -> Bool {
         guard recent[hash] == nil else { return true }
-        guard let store = context.store?.rows else { return false }
+        guard let store = rows?.store.rows else { return false }
         do throws(StoreError) {
             return try store.value(.meta, Self.key(hash)) != nil
         } catch {
-            context.fail(.store(error))
+            rows?.fail(error)
             return true
         }
     }

@@ -17,12 +17,13 @@ extension HistorySweeper {
         var previous: UInt64?
         while let host = try pass.reader.hostWithHeldChanges(after: previous) {
             let machine = try await surveyHeldChanges(of: host)
-            try await pass.reader.forEachChunk(.held, of: host, as: HeldChange.self) { rows in
+            try await forEachHeldChunk(of: host) { rows, copies in
                 let due = rows.filter { $0.row.heldAt <= deadline }
                 var releases: [HistoryKeys.ID: Release] = [:]
                 for (id, change) in due where try !machine.withholds(change) && isCurrent(id) {
-                    releases[id] = try await release(change, id, after: releases)
+                    releases[id] = try await release(change, id, &copies)
                 }
+                try await copies.storeLessons()
                 for (step, changes) in Dictionary(grouping: due, by: { $0.row.step }) {
                     guard let url = try? WebURL(changes[0].row.url) else { continue }
                     let (ids, index) = (changes.map { $0.id }, pass.module.nodeIndex(NodeKey(step)) ?? 0)
@@ -44,16 +45,14 @@ extension HistorySweeper {
     }
 
     /// Decides about a change, and updates its page's files.
-    ///
-    /// - Parameter earlier: The releases that are not committed yet.
-    private func release(_ change: HeldChange, _ id: HistoryKeys.ID, after earlier: [HistoryKeys.ID: Release])
+    private func release(_ change: HeldChange, _ id: HistoryKeys.ID, _ copies: inout CopyRelease)
         async throws -> Release
     {
         var item = change.item
         try await change.replacement?.write()
         if let copy = change.copy {
             let duplicates = pass.module.taskRules.notes[.duplicates]
-            guard try !isCopy(copy, after: earlier),
+            guard try copies.keeps(copy),
                 let line = try await copy.publish(item.line, duplicates, tracksChanges: true)
             else {
                 try await duplicates?.noteLoss(of: copy.url)
@@ -65,16 +64,6 @@ extension HistorySweeper {
             try await pass.deleteFormerFile(of: item, host: id.host, url: url)
         }
         return Release(digest: item.digest, line: item.line)
-    }
-
-    /// Whether the page repeats a canonical page that keeps its item.
-    private func isCopy(_ copy: HeldCopy, after earlier: [HistoryKeys.ID: Release]) throws -> Bool {
-        let id = pass.id(of: Request(copy.canonical), step: 0)
-        guard earlier[id].map({ $0.line != nil }) ?? true, let page = try pass.reader.page(id),
-            page.itemCount > 0, page.hasContent, page.goneSince == 0,
-            let original: DocumentText = try pass.reader.row(pass.keys.row(.text, id))
-        else { return false }
-        return copy.text.isCopy(of: original)
     }
 
     /// Whether this pass has seen the page with the text of its held change.
@@ -120,6 +109,8 @@ extension HistorySweeper {
         defer { rows.put(pageKey, page) }
         guard let line = release.line else {
             result.droppedCount += 1
+            // A copy must be read again, in case its original goes away.
+            page.validators = Validators()
             // The sweep removes its item, within the guard against mass removals.
             if page.itemCount > 0 { page.goneSince = pass.now }
             return

@@ -92,7 +92,7 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
         guard let pass = passes[attempt.module] else { return .next }
         // A partial pass releases no held item.
         if pass.keepsTexts, !pass.isPartial {
-            attempt.notes[.copyJudge] = HistoryCopyJudge(pass: pass, module: attempt.module, context: context)
+            attempt.notes[.copyJudge] = CopyRules(context, module: attempt.module, KeptHistory(pass: pass))
         }
         guard response.isHTML else { return .next }
         let page: PendingRequest = attempt.entry.payload

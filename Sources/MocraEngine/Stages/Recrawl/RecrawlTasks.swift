@@ -139,8 +139,11 @@ final class RecrawlTasks: Sendable {
             case .recheck: try await sweeper.recheck()
             case .inspect:
                 try await sweeper.releaseHeldChanges()
+                try await sweeper.queueSuccessors()
                 if try await !sweeper.isComplete() { isComplete = false }
             case .remove:
+                // The successors have been read by now.
+                if sweeper.pass.wantsDocuments { try await sweeper.releaseHeldChanges() }
                 try await sweeper.remove(
                     isComplete: order.isComplete, confirms: sweeper.recrawl.confirmsRemovals)
             }

@@ -38,7 +38,9 @@ package struct RunVerdict {
         return losses + others.compactMap(\.self) + missingFiles + includes + patterns.excludeWarnings
     }
 
-    package var notices: [RunNotice] {
+    package var notices: [RunNotice] { patternNotices + [summary.leftOutNotice].compactMap(\.self) }
+
+    private var patternNotices: [RunNotice] {
         let seeds: RuleCount = rules[.excludedSeeds]
         guard seeds.matched > 0 else {
             let isJudged: Bool = summary.outcome == .completed && rules[.uncounted].matched == 0

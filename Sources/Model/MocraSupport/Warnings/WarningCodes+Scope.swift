@@ -38,8 +38,7 @@ extension WarningCode {
             see: "guides/crawl.md#seeds-and-sitemaps"),
         WarningCode(
             "left_out", .note,
-            cause:
-                "--documents left out the views or lists that a profile knows, or a pattern of noindex pages",
+            cause: "--documents left out views, lists, return addresses or a pattern of noindex pages",
             remedy: "to fetch them, resume with --set frontier.documents=false",
             see: "guides/documents.md#what-is-left-out"),
         WarningCode(

@@ -20,6 +20,11 @@ package struct VisibleText: Sendable {
     package struct Block: Sendable {
         package let text: ArraySlice<UInt8>
         package let hasCode: Bool
+        /// Whether a link to another page starts in it.
+        package let hasLink: Bool
+        /// Whether all of it is in a link, a button or a form.
+        package let isControl: Bool
+        package let hasMenu: Bool
     }
 
     /// With white space collapsed.
@@ -41,7 +46,11 @@ package struct VisibleText: Sendable {
         for selector in ignored { reader.mark(selector, as: .ignored) }
         reader.read()
         text = reader.text.text
-        blocks = reader.blocks.map { Block(text: reader.text[$0.range], hasCode: $0.hasCode) }
+        blocks = reader.blocks.map { range, parts in
+            Block(
+                text: reader.text[range], hasCode: parts.hasCode, hasLink: parts.hasLink,
+                isControl: !parts.hasProse, hasMenu: parts.hasMenu)
+        }
         media = reader.media
         hasPasswordField = reader.hasPasswordField
         hasNavigation = reader.hasNavigation
@@ -73,6 +82,13 @@ private struct CodeLines {
 private struct RegionReader {
     enum Role: UInt8 {
         case none, region, surrounding, hidden, ignored
+    }
+
+    struct BlockParts {
+        var hasCode: Bool = false
+        var hasLink: Bool = false
+        var hasProse: Bool = false
+        var hasMenu: Bool = false
     }
 
     /// The markup that changes what a text means.
@@ -119,7 +135,8 @@ private struct RegionReader {
     ]
 
     private let document: HTMLDocument
-    /// The next four arrays are indexed by node. `selected` is the mask of the main content.
+    /// The next five arrays are indexed by node. `selected` is the mask of the main content.
+    private var isInControl: [Bool]
     private var roles: [Role]
     private var isInRegion: [Bool]
     private var selected: [UInt8]
@@ -132,8 +149,8 @@ private struct RegionReader {
     private(set) var text = CollapsedText()
     private(set) var references: [String] = []
     private(set) var marks: [String] = []
-    private(set) var blocks: [(range: Range<Int>, hasCode: Bool)] = []
-    private var blockHasCode: Bool = false
+    private(set) var blocks: [(range: Range<Int>, parts: BlockParts)] = []
+    private var parts: BlockParts = BlockParts()
     private(set) var media: [String] = []
     private(set) var hasPasswordField: Bool = false
     private(set) var hasNavigation: Bool = false
@@ -142,6 +159,7 @@ private struct RegionReader {
         self.document = document
         roles = Array(repeating: .none, count: document.nodeCount)
         isInRegion = Array(repeating: false, count: document.nodeCount)
+        isInControl = isInRegion
         selected = Array(repeating: 0, count: document.nodeCount)
         styles = Array(repeating: [], count: document.nodeCount)
         isInRegion[0] = true
@@ -210,7 +228,7 @@ private struct RegionReader {
         isBetweenBlocks = true
         let start = blocks.last?.range.upperBound ?? 0
         guard text.count > start else { return }
-        blocks.append((start..<text.count, exchange(&blockHasCode, with: false)))
+        blocks.append((start..<text.count, exchange(&parts, with: BlockParts())))
     }
 
     private mutating func add(_ number: UInt32, _ node: mocra_html_node) {
@@ -218,6 +236,7 @@ private struct RegionReader {
             let before = text.count
             document.collect(node, &text)
             bytesLeft -= text.count - before
+            if text.count > before, !isInControl[Int(node.parent)] { parts.hasProse = true }
             if isBetweenBlocks, text.count > before {
                 (placeCount, isBetweenBlocks) = (placeCount + 1, false)
             }
@@ -230,6 +249,7 @@ private struct RegionReader {
         addState(of: number, node)
         if element == MOCRA_HTML_A, let target = document.attribute("href", of: number) {
             references.append(target)
+            if !target.hasPrefix("#") { parts.hasLink = true }
         } else if element == MOCRA_HTML_IMG || isPlayer(number, element),
             let source = document.attribute("src", of: number)
         {
@@ -259,7 +279,11 @@ private struct RegionReader {
         var style = styles[Int(node.parent)]
         if element == MOCRA_HTML_SUP { style.insert(.raised) }
         if element == MOCRA_HTML_SUB { style.insert(.lowered) }
-        if element == MOCRA_HTML_CODE || element == MOCRA_HTML_PRE { blockHasCode = true }
+        if element == MOCRA_HTML_CODE || element == MOCRA_HTML_PRE { parts.hasCode = true }
+        if element == MOCRA_HTML_OPTION { parts.hasMenu = true }
+        isInControl[Int(number)] =
+            isInControl[Int(node.parent)] || element == MOCRA_HTML_A || element == MOCRA_HTML_BUTTON
+            || element == MOCRA_HTML_FORM
         if element == MOCRA_HTML_PRE {
             style.insert(.preformatted)
             code = CodeLines()

@@ -209,7 +209,9 @@ struct ChangeRecorder {
             }
         }
         page.wasHealthy = visit.reading?.problem == nil
-        page.validators = page.isHeld || items.hasConflict ? Validators() : visit.validators
+        // The first item of a possible copy waits only for the other pages.
+        let isInDoubt: Bool = page.isHeld && (visit.heldCopy == nil || page.itemCount > 0)
+        page.validators = isInDoubt || items.hasConflict ? Validators() : visit.validators
         if items.result.itemCount > 0 {
             page.sentAt = now
         } else if pass.isUndelivered(page.sentAt) {

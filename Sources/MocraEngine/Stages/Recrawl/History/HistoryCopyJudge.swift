@@ -1,16 +1,85 @@
 import MocraFastPath
 
-/// Holds every possible copy until the end of a pass, since its canonical page may change or go until then.
-struct HistoryCopyJudge: CopyJudge {
+/// The pages that have items in a history.
+struct KeptHistory: KeptPages {
     let pass: HistoryPass
-    let module: Int
-    let context: FeatureContext
 
-    func fate(of copy: HeldCopy) throws(StoreError) -> CopyFate {
-        guard context.isInScope(copy.canonical, module: module, isSeed: false) else { return .write }
+    var waitsForAll: Bool { pass.revisits == nil }
+
+    func text(of url: WebURL) throws(StoreError) -> DocumentText? {
+        let id: HistoryKeys.ID = pass.id(of: Request(url), step: 0)
+        guard let page = try pass.reader.page(id), page.itemCount > 0, page.hasContent, page.goneSince == 0
+        else { return nil }
+        return try pass.reader.row(pass.keys.row(.text, id))
+    }
+
+    /// A possible copy waits for the end of the pass, since its canonical page may change or go until then.
+    func fate(of copy: HeldCopy, naming canonical: WebURL) throws(StoreError) -> CopyFate? {
         if pass.wantsDocuments, pass.revisits == nil { return .hold }
         // In other crawls, a page that has an item keeps it.
         let page = try pass.reader.page(pass.id(of: Request(copy.url), step: 0))
         return page?.itemCount ?? 0 > 0 ? .write : .hold
     }
+}
+
+extension HistorySweeper {
+    private var copyRules: CopyRules { CopyRules(context, module: module, KeptHistory(pass: pass)) }
+
+    /// Visits a host's held changes a chunk at a time, with the copies in the order of their decisions.
+    func forEachHeldChunk(
+        of host: UInt64,
+        _ visit: ([(id: HistoryKeys.ID, row: HeldChange)], inout CopyRelease) async throws -> Void
+    ) async throws {
+        let rules: CopyRules = copyRules
+        var turns: [(turn: CopyRelease.Turn, id: HistoryKeys.ID)] = []
+        func visitCopies() async throws {
+            var rest = exchange(&turns, with: []).sorted { $0.turn < $1.turn }[...]
+            while !rest.isEmpty {
+                var rows: [(id: HistoryKeys.ID, row: HeldChange)] = []
+                var bytes: Int = 0
+                while !CopyRelease.isFull(rows.count, bytes: bytes), let id = rest.popFirst()?.id {
+                    guard let row: HeldChange = try pass.reader.row(pass.keys.row(.held, id)) else {
+                        continue
+                    }
+                    rows.append((id, row))
+                    bytes += row.item.line.count
+                }
+                var release = CopyRelease(rules)
+                try await visit(rows, &release)
+                try Task.checkCancellation()
+            }
+        }
+        try await pass.reader.forEachChunk(.held, of: host, as: HeldChange.self) { rows in
+            var release = CopyRelease(rules)
+            try await visit(rows.filter { $0.row.copy == nil }, &release)
+            turns += rows.compactMap { id, row in row.copy.map { (CopyRelease.Turn($0, rules), id) } }
+            if turns.count >= CopyRelease.orderedMax { try await visitCopies() }
+        }
+        try await visitCopies()
+    }
+
+    /// Queues the copies of the pages that this pass has found gone, unless it has read them.
+    func queueSuccessors() async throws {
+        guard let index = copyRules.index else { return }
+        try await forEachHost { host in
+            try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
+                var pages: [(page: PendingRequest, depth: Int)] = []
+                for (_, row) in rows where row.goneSince > 0 && row.itemCount > 0 || row.hasMoved(in: pass) {
+                    for url in (try? WebURL(row.url)).map(index.copies) ?? [] {
+                        guard let copy = try pass.reader.page(pass.id(of: Request(url), step: 0)),
+                            copy.readAt < pass.stamp,
+                            let page = try RepeatedRequest.pending(for: copy, pass, module: module)
+                        else { continue }
+                        pages.append(page)
+                    }
+                }
+                _ = try await services.enqueue(pages, again: true)
+            }
+        }
+    }
+}
+
+extension PageRow {
+    /// Whether it has begun to redirect in this pass.
+    fileprivate func hasMoved(in pass: HistoryPass) -> Bool { !hasContent && changedAt >= pass.stamp }
 }

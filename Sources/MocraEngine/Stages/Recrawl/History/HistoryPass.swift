@@ -128,7 +128,8 @@ struct HistoryPass: Sendable {
     func inputDigest(of page: PendingRequest) -> UInt64 {
         var digest = header.definition ^ module.stepIdentities[page.nodeIndex].low ^ actionRule
         // A page that an ordinary pass has read has no stored text or coverage.
-        if wantsDocuments { digest = ~digest }
+        // The number is that of the rules for views and copies.
+        if wantsDocuments { digest = ~digest &+ 1 }
         // An input's validators are only for the URL that sent them.
         if module.isList { return digest &+ page.request.url.fingerprint.low }
         for (name, value) in page.request.metaAndNotes where name != RepeatedRequest.note.key.storedName {
