@@ -58,7 +58,7 @@ enum BotChallenge {
             return isRejection || stub.hasScript || stub.hasRefresh || !document.css("form, iframe").isEmpty
                 || response.header("refresh") != nil
         }
-        // The first responses of Imperva and F5 have nothing but the scripts that they also add to real pages.
+        // The first responses of Imperva and F5 have only the scripts that they also add to real pages.
         guard stub.isBlank else { return false }
         if document.css("script").count == 1, !document.css(#"script[src*="_Incapsula_Resource"]"#).isEmpty {
             return true

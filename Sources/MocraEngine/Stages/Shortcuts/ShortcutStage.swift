@@ -6,7 +6,7 @@ import MocraFastPath
 final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
     private typealias Symptom = ShortcutMachine.Symptom
 
-    /// How many pages must fail alike, or redirect to one URL, before anything but a changed link is suspected.
+    /// How many pages must fail or redirect alike, before anything but a changed link is suspected.
     private static let collapseMin: UInt8 = 3
     private static let noticeSignature: UInt64 = 1
     private static let repeatsMax: Int = 4

@@ -165,7 +165,7 @@ final class LossStage: Feature, VerdictStage {
         return record.error == .protocol ? .refusedPages : nil
     }
 
-    /// Whether the site itself has said that more lies behind the URL: it is a next page, or a listed sitemap.
+    /// Whether the site has said that more lies behind the URL: it is a next page, or a listed sitemap.
     private func isPart(_ attempt: Attempt) -> Bool {
         let (page, codes) = (attempt.entry.payload, attempt.gaps.warnings.map(\.code))
         guard !codes.contains("robots_unavailable"), attempt.record.error != .robots else { return false }

@@ -54,8 +54,8 @@ extension WarningCode {
         WarningCode(
             "pages_lost", .certainLoss,
             cause:
-                "a next page or a listed sitemap failed; a tenth of the pages, and at least three, were lost to"
-                + " server errors, stand-ins or an ended session; or the site refused most pages",
+                "a next page or a listed sitemap failed; a tenth of the pages, and at least three, were lost"
+                + " to server errors, stand-ins or an ended session; or the site refused most pages",
             remedy: "resume with --retry-failed once the site works again",
             see: "guides/crawl.md#exit-codes"),
         WarningCode(
@@ -94,7 +94,7 @@ extension WarningCode {
             "same_result", .possibleLoss,
             cause: "many URLs gave one page or file, which may be a placeholder",
             remedy: "if that is a placeholder, drop the rows with this URL or hash",
-            see: "guides/crawl.md#stand-ins"),
+            see: "guides/responses.md#stand-ins"),
         WarningCode(
             "session_refused", .possibleLoss,
             cause: "pages returned 401: the session has expired, or may not open them",
@@ -115,7 +115,7 @@ extension WarningCode {
             "stand_in", .possibleLoss, hidesPages: true,
             cause: "the site sent a bot check, a form or a notice in place of pages",
             remedy: "ask the site's owner for access, or pass a browser's cookies with --cookie-file",
-            see: "guides/crawl.md#stand-ins"),
+            see: "guides/responses.md#stand-ins"),
         WarningCode(
             "unconfirmed_failures", .possibleLoss,
             cause: "requests failed while the path to the web was overloaded or unreliable, so their sites"

@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// Paces hosts that turn out to share one rate limit, because several of them refuse requests at the same time.
+/// Paces hosts that turn out to share one rate limit, because several refuse requests at the same time.
 struct RateGroupMachine: Sendable {
     private static let hostsMin: Int = 3
     /// Refusals that are further apart are unrelated.
