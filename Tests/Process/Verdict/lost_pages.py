@@ -19,7 +19,7 @@ MARKS = [
     '<script src="/TSPD/08ab?type=7"></script><body><noscript>Please enable JavaScript.</noscript>',
     '<script src="/x/y"></script><div id="sec-if-cpt-container"><p>Powered and protected by</p></div>',
     "<title>Checking your browser - reCAPTCHA</title><script src=/r.js></script>",
-    "<title>Waiting Room powered by Cloudflare</title><meta http-equiv=refresh content=20><h1>You are in line</h1>",
+    "<title>Waiting Room powered by Cloudflare</title><meta http-equiv=refresh content=20>Wait",
 ]
 
 
