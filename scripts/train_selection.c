@@ -98,6 +98,7 @@ static void thin_out(const page *page, uint32_t seed, mocra_html_node *nodes) {
 // for each of them, and returns their number.
 uint32_t page_vary(const page *original, uint32_t seed, uint8_t *rows, uint32_t *origins) {
     page variant = {.tree = original->tree};
+    variant.tree.tags = NULL;
     size_t bytes = variant.tree.count * sizeof *variant.tree.nodes;
     mocra_html_node *nodes = malloc(bytes);
     require(nodes != NULL);
@@ -115,7 +116,7 @@ uint32_t page_vary(const page *original, uint32_t seed, uint8_t *rows, uint32_t 
         mocra_select_layout_free(&variant.layout);
     }
     mocra_select_outline_free(&variant.outline);
-    free(nodes);
+    mocra_html_tree_free(&variant.tree);
     return count;
 }
 

@@ -81,6 +81,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     select_batch batch = {0};
     fill(&batch, count, &state);
     check(&batch, count, SELECT_PORTABLE);
-    check(&batch, count, mocra_select_best_instructions());
+    check(&batch, count, select_best_instructions());
     return 0;
 }

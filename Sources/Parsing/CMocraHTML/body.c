@@ -403,11 +403,7 @@ bool builder_in_body(builder *builder, mocra_html_token *token, mocra_html_eleme
         }
         return false;
     case MOCRA_HTML_START_TAG:
-        // The most frequent element has no rules of its own.
-        if (element != MOCRA_HTML_SPAN) return start(builder, token, element);
-        builder_reopen_formatting(builder);
-        builder_insert_tag(builder, token, element);
-        return false;
+        return start(builder, token, element);
     case MOCRA_HTML_END_TAG:
         return end(builder, token, element);
     case MOCRA_HTML_END:

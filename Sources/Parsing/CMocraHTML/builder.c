@@ -360,9 +360,28 @@ MOCRA_INLINE bool is_in_flow(const builder *builder, const link_recorder *record
            !builder->allows_frameset && (recorder == NULL || recorder->ignores_text);
 }
 
-// Takes the text and the properly nested end tags up to any other token. They are two thirds of a page's
-// tokens, and need neither a look-up of their names nor the insertion modes.
-MOCRA_INLINE void take_flow(builder *builder, bool takes_end_tags) {
+// Takes the start tag at the tokenizer's place, if that does no more than open a block or an inline element.
+MOCRA_INLINE bool take_plain_start_tag(builder *builder) {
+    mocra_html_tokenizer *tokenizer = &builder->tokenizer;
+    if (tokenizer->length - tokenizer->at < 2 || !is(tokenizer->data[tokenizer->at + 1], LETTER))
+        return false;
+    mocra_html_range name = name_at(tokenizer, tokenizer->at + 1);
+    mocra_html_element element = element_at(tokenizer, name);
+    bool is_inline = element == MOCRA_HTML_SPAN || element == MOCRA_HTML_OTHER;
+    mocra_html_token token;
+    if ((!is_inline && !is_plain_block(element)) || !take_tag(tokenizer, name, MOCRA_HTML_START_TAG, &token))
+        return false;
+    if (is_inline)
+        builder_reopen_formatting(builder);
+    else if (builder->paragraphs > 0)
+        builder_close_paragraph(builder);
+    insert(builder, &(mocra_html_start){.element = element, .name = name, .attributes = token.attributes});
+    return true;
+}
+
+// Takes text, plain start tags and properly nested end tags up to any other token. They are five sixths of a
+// page's tokens, and need no insertion mode.
+MOCRA_INLINE void take_flow(builder *builder, bool takes_end_tags, bool takes_start_tags) {
     mocra_html_tokenizer *tokenizer = &builder->tokenizer;
     while (builder_current(builder)->integration == NOT_INTEGRATED && !builder->tree->is_cut) {
         bool is_foreign = builder_current(builder)->start.space != MOCRA_HTML_SPACE_HTML;
@@ -378,7 +397,9 @@ MOCRA_INLINE void take_flow(builder *builder, bool takes_end_tags) {
             if (!is_foreign) builder_reopen_formatting(builder);
             insert_text(builder, (mocra_html_range){start, at}, MOCRA_HTML_FORM_DATA, words == at);
         }
-        if (is_foreign || !takes_end_tags || (at = after_own_end_tag(builder, at)) == 0) return;
+        if (is_foreign || !takes_end_tags) return;
+        if (takes_start_tags && take_plain_start_tag(builder)) continue;
+        if ((at = after_own_end_tag(builder, tokenizer->at)) == 0) return;
         if (has_trait(builder_current(builder)->start.element, MOCRA_HTML_FORMATTING)) {
             if (!builder_is_last_formatting(builder)) return;
             builder->formatting_count--;
@@ -412,7 +433,8 @@ void builder_build(mocra_html_tree *tree, size_t length, bool is_xml, link_recor
         treat(&builder, &token, element);
         if (is_xml && token.kind == MOCRA_HTML_START_TAG && token.closes_itself)
             end_itself(&builder, &token, element);
-        if (is_in_flow(&builder, recorder)) take_flow(&builder, recorder == NULL || recorder->is_idle);
+        if (is_in_flow(&builder, recorder))
+            take_flow(&builder, recorder == NULL || recorder->is_idle, !is_xml);
     } while (token.kind != MOCRA_HTML_END && !tree->is_cut);
     if (recorder != NULL) recorder->out->is_complete = !tree->is_cut;
 }

@@ -196,4 +196,11 @@ static inline bool has_trait(mocra_html_element element, mocra_html_trait trait)
     return (mocra_html_traits[element] & trait) != 0;
 }
 
+// Whether a start tag in the body only closes an open paragraph and opens its element.
+static inline bool is_plain_block(mocra_html_element element) {
+    if (element == MOCRA_HTML_BUTTON || element == MOCRA_HTML_PRE || element == MOCRA_HTML_LISTING)
+        return false;
+    return has_trait(element, MOCRA_HTML_BLOCK) || element == MOCRA_HTML_P;
+}
+
 #endif

@@ -88,7 +88,7 @@ MOCRA_INLINE uint32_t find_end(const uint8_t *data, size_t at, size_t end, uint8
 // The first place of either byte from `at` on, or `end`.
 MOCRA_INLINE uint32_t find_either(const uint8_t *data, size_t at, size_t end, uint8_t one, uint8_t other) {
 #if defined(__SSE2__)
-    for (; at + 16 <= end; at += 16) {
+    for (ptrdiff_t last = (ptrdiff_t)end - 16; (ptrdiff_t)at <= last; at += 16) {
         __m128i block = load_16(data + at);
         __m128i found = _mm_or_si128(_mm_cmpeq_epi8(block, _mm_set1_epi8((char)one)),
                                      _mm_cmpeq_epi8(block, _mm_set1_epi8((char)other)));

@@ -7,6 +7,7 @@
 #include "attributes.h"
 #include "builder.h"
 #include "bytes.h"
+#include "mocra_html_tags.h"
 
 bool html_tree_grow(mocra_html_tree *tree) {
     // Add nothing after a failure, so that the tree is truncated and has no gaps.
@@ -132,6 +133,7 @@ int mocra_html_tree_init_xml(mocra_html_tree *tree, const uint8_t *data, size_t 
 
 void mocra_html_tree_free(mocra_html_tree *tree) {
     free(tree->nodes);
+    mocra_html_tags_free(tree->tags);
     *tree = (mocra_html_tree){0};
 }
 

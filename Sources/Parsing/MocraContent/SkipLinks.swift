@@ -18,7 +18,7 @@ extension PageTree {
             node = isKept ? next(after: node) : next(skipping: node)
         }
         for link in links {
-            let target = element(withID: attribute("href", of: link).dropFirst())
+            let target = element(withID: attribute(.href, of: link).dropFirst())
             guard let target, mask[Int(target)] == 0, isNavigation(target) else { continue }
             mask[Int(link)] = 0
             mask[Int(self[link].firstChild)] = 0
@@ -27,7 +27,7 @@ extension PageTree {
 
     private func mayBeSkipLink(_ link: Node) -> Bool {
         let links = self[link]
-        let reference = attribute("href", of: link)
+        let reference = attribute(.href, of: link)
         guard reference.first == "#", reference.count > 1, links.hasOneChild, self[links.firstChild].isText,
             source(links.firstChild).trimmed().count <= Self.labelBytesMax,
             self[links.parent].tag.headingLevel == nil
@@ -43,7 +43,7 @@ extension PageTree {
         for _ in 0..<nodesMax where node != 0 {
             switch self[node].tag {
             case .nav, .form, .input: return true
-            case .a where node != target && hasAttribute("href", of: node): return true
+            case .a where node != target && hasAttribute(.href, of: node): return true
             case _ where self[node].isText && source(node).trimmed().count >= Self.proseBytesMin: return false
             default: node = next(after: node, within: target)
             }
@@ -53,7 +53,7 @@ extension PageTree {
 
     private func element(withID identifier: Bytes) -> Node? {
         (1..<Node(count)).first {
-            self[$0].hasAttributes && attribute("id", of: $0).isIdentical(with: identifier)
+            self[$0].hasAttributes && attribute(.id, of: $0).isIdentical(with: identifier)
         }
     }
 }

@@ -1,4 +1,5 @@
 internal import CMocraHTML
+internal import Glibc
 import MocraFastPath
 
 /// A reference that resolves to a prefix of the base URL followed by some of its own bytes.
@@ -71,7 +72,7 @@ struct PlainReference: Sendable {
         if text.isEmpty || text[0] == UInt8(ascii: "#") { return (base.bytes.count, 0) }
         if text[0] == slash { return text.count > 1 && text[1] == slash ? nil : (base.originEnd, 0) }
         if text.count > base.originEnd, text[base.originEnd] == slash,
-            (0..<base.originEnd).allSatisfy({ text[$0] == base.bytes[$0] })
+            unsafe text.withUnsafeBytes({ unsafe memcmp($0.baseAddress!, base.bytes, base.originEnd) == 0 })
         {
             return (base.originEnd, base.originEnd)
         }

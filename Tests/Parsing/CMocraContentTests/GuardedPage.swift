@@ -12,7 +12,7 @@ func withGuardedPage<Result>(_ html: [UInt8], _ body: (PageTree, _ find: (String
         let result = unsafe mocra_html_tree_init(&parsed, data, count, false)
         precondition(result == 0, "no memory for a page")
         defer { unsafe mocra_html_tree_free(&parsed) }
-        return unsafe withUnsafePointer(to: parsed) { tree in
+        return unsafe withUnsafePointer(to: &parsed) { tree in
             func find(_ name: String) -> [Node] {
                 var value = mocra_html_range()
                 return unsafe (0..<tree.pointee.count).filter {

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "mocra_byte_lanes.h"
-#include "mocra_html_tree.h"
+#include "mocra_html_tags.h"
 
 typedef struct byte_span {
     const uint8_t *data;
@@ -32,6 +32,10 @@ static inline byte_span span_of_attribute(const mocra_html_tree *tree, uint32_t 
     mocra_html_range value = {0, 0};
     mocra_html_tree_attribute(tree, node, name, strlen(name), &value);
     return span_of(tree, value);
+}
+
+static inline byte_span span_of_value(const mocra_html_tree *tree, uint32_t node, mocra_html_name name) {
+    return span_of(tree, mocra_html_tree_value(tree, node, name));
 }
 
 static inline uint8_t span_lower(uint8_t byte) {

@@ -54,7 +54,7 @@ static bool is_run_link(const select_outline *outline, uint32_t index) {
         wrapper->first_block == index ||
         outline->boxes[outline->blocks[index - 1].container].element != MOCRA_HTML_PRE)
         return false;
-    byte_span url = span_of_attribute(outline->tree, outline->boxes[block->box].node, "href");
+    byte_span url = span_of_value(outline->tree, outline->boxes[block->box].node, MOCRA_NAME_HREF);
     return span_contains(url, "//play") && span_contains(url, "code=");
 }
 

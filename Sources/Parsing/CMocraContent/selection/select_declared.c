@@ -237,7 +237,7 @@ static int keep_passages(select_choice *choice, const select_passages *passages)
 
 // Whether a utility class hides a box, and no other shows it on wide screens, as in "hidden md:block".
 static bool is_hidden_by_class(const select_outline *outline, const select_box *box) {
-    byte_span names = span_of_attribute(outline->tree, box->node, "class");
+    byte_span names = span_of_value(outline->tree, box->node, MOCRA_NAME_CLASS);
     for (size_t start = 0, end = 0; start < names.length; start = ++end) {
         while (end < names.length && names.data[end] > ' ') end++;
         byte_span name = {names.data + start, end - start};

@@ -8,9 +8,9 @@ enum { CONTROL_SIZE_MAX = 40 };
 static bool is_tab(const select_choice *choice, uint32_t index) {
     const select_box *box = &choice->outline->boxes[index];
     const mocra_html_tree *tree = choice->outline->tree;
-    if (span_is(span_of_attribute(tree, box->node, "role"), "tab")) return true;
+    if (span_is(span_of_value(tree, box->node, MOCRA_NAME_ROLE), "tab")) return true;
     return select_strengths(choice->layout, index)[HINT_FORM] == 0 &&
-           span_of_attribute(tree, box->node, "for").length > 0;
+           span_of_value(tree, box->node, MOCRA_NAME_FOR).length > 0;
 }
 
 // A control that opens or names a part of the content, and a part that it opens.
@@ -21,11 +21,11 @@ static bool is_disclosure(const select_choice *choice, uint32_t index) {
     if ((box->hints & (MOCRA_HINT(CONTROL) | MOCRA_HINT(HIDDEN) | MOCRA_HINT(ARIA_HIDDEN))) == 0)
         return false;
     if (box->hints & (MOCRA_FRAME_TAGS & ~MOCRA_HINT(CONTROL))) return false;
-    byte_span role = span_of_attribute(tree, box->node, "role");
+    byte_span role = span_of_value(tree, box->node, MOCRA_NAME_ROLE);
     const uint8_t *strengths = select_strengths(choice->layout, index);
     if (box->hints & MOCRA_HINT(CONTROL)) {
         if (box->hints & MOCRA_HINT(HIDDEN)) return false;
-        bool expands = span_of_attribute(tree, box->node, "aria-expanded").length > 0 &&
+        bool expands = span_of_value(tree, box->node, MOCRA_NAME_ARIA_EXPANDED).length > 0 &&
                        span_of_attribute(tree, box->node, "aria-haspopup").length == 0 &&
                        box->totals.words > 2;
         if (expands || is_tab(choice, index) || strengths[HINT_HEADING] != 0) return true;
@@ -34,10 +34,10 @@ static bool is_disclosure(const select_choice *choice, uint32_t index) {
         if (box->totals.blocks == 1 && label != box && label->hints & MOCRA_HINT(INVISIBLE)) return false;
         return choice->states[index].text_size > 0 || box->totals.size > CONTROL_SIZE_MAX;
     }
-    if (span_is(role, "region") || span_is(span_of_attribute(tree, box->node, "hidden"), "until-found"))
+    if (span_is(role, "region") || span_is(span_of_value(tree, box->node, MOCRA_NAME_HIDDEN), "until-found"))
         return true;
     // A script expands the rows of a table by their identifiers.
-    if (box->element == MOCRA_HTML_TR) return span_of_attribute(tree, box->node, "id").length > 0;
+    if (box->element == MOCRA_HTML_TR) return span_of_value(tree, box->node, MOCRA_NAME_ID).length > 0;
     if (box->first_block == 0 || box->is_inline) return false;
     // Otherwise it follows its question.
     const select_block *previous = &outline->blocks[box->first_block - 1];

@@ -109,12 +109,13 @@ static void hash_first_class(byte_span name, struct select_cached_name *result) 
 }
 
 static bool is_notice(byte_span word) {
+    if (word.length < 3) return false;
     static const char *const words[] = {"admonition", "alert",      "attention",   "callout",   "caution",
                                         "danger",     "deprecated", "deprecation", "important", "note",
                                         "stab",       "stability",  "tip",         "warning"};
 #pragma unroll
     for (size_t index = 0; index < sizeof words / sizeof *words; index++)
-        if (span_is(word, words[index])) return true;
+        if ((word.data[0] | 0x20) == words[index][0] && span_is(word, words[index])) return true;
     return false;
 }
 
@@ -142,12 +143,6 @@ static void read_classes(select_classifier *classifier, byte_span classes, bool 
     if (!known->has_notice) known->names_notice = names_notice(classes);
     known->has_notice = true;
     box->names_notice = known->names_notice;
-}
-
-// Where class names are generated, attributes for tests and for microdata still name the component.
-static bool names_component(byte_span name) {
-    return span_starts(name, "data-test") || span_is(name, "data-qa") || span_is(name, "data-hook") ||
-           span_is(name, "data-component") || span_is(name, "itemtype");
 }
 
 static byte_span without_host(byte_span url) {
@@ -183,31 +178,57 @@ static bool names_document(byte_span url) {
     return false;
 }
 
-static void read_attribute(select_classifier *classifier, byte_span name, byte_span value, select_box *box) {
-    if (span_is(name, "href")) {
-        if (box->element != MOCRA_HTML_A) return;
+static void read_identifier(select_classifier *classifier, byte_span value, select_box *box) {
+    // The identifier of a heading, section or term repeats its text and says nothing about its role.
+    bool is_bare_section = box->element == MOCRA_HTML_SECTION && box->signature == MOCRA_HTML_SECTION;
+    if (!select_is_heading(box->element) && box->element != MOCRA_HTML_DT &&
+        !(is_bare_section && span_contains(value, "-")))
+        box->hints |= read_name(classifier, value)->hints;
+}
+
+static void read_attribute(select_classifier *classifier, mocra_html_name name, byte_span value,
+                           select_box *box) {
+    switch (name) {
+    case MOCRA_NAME_HREF:
+        if (box->element != MOCRA_HTML_A) break;
         box->hints |= MOCRA_HINT(LINK);
         box->links_to_fragment = span_starts(value, "#") || span_starts(value, "javascript:");
         box->links_to_host = span_starts(value, "http") || span_starts(value, "//");
         box->links_to_document |= names_document(without_host(value));
-    } else if (span_is(name, "download") || (span_is(name, "type") && span_is(value, "application/pdf"))) {
-        box->links_to_document |= box->element == MOCRA_HTML_A;
-    } else if (span_is(name, "id") || names_component(name)) {
-        // The identifier of a heading, section or term repeats its text and says nothing about its role.
-        bool is_bare_section = box->element == MOCRA_HTML_SECTION && box->signature == MOCRA_HTML_SECTION;
-        if (!select_is_heading(box->element) && box->element != MOCRA_HTML_DT &&
-            !(is_bare_section && span_contains(value, "-")))
-            box->hints |= read_name(classifier, value)->hints;
-    } else if (span_is(name, "role")) {
+        break;
+    case MOCRA_NAME_DOWNLOAD:
+    case MOCRA_NAME_TYPE:
+        box->links_to_document |= box->element == MOCRA_HTML_A &&
+                                  (name == MOCRA_NAME_DOWNLOAD || span_is(value, "application/pdf"));
+        break;
+    // Where class names are generated, attributes for tests and for microdata still name the component.
+    case MOCRA_NAME_ID:
+    case MOCRA_NAME_DATA_COMPONENT:
+    case MOCRA_NAME_DATA_HOOK:
+    case MOCRA_NAME_DATA_QA:
+    case MOCRA_NAME_DATA_TEST:
+    case MOCRA_NAME_DATA_TESTID:
+    case MOCRA_NAME_ITEMTYPE:
+        read_identifier(classifier, value, box);
+        break;
+    case MOCRA_NAME_ROLE:
         box->hints |= role_hints(value);
         if (span_is(value, "note") || span_is(value, "doc-footnote")) box->hints &= ~MOCRA_HINT(ASIDE);
-    } else if (span_is(name, "itemprop")) {
-        bool is_body = span_is(value, "articlebody") || span_is(value, "text");
-        box->hints |= is_body ? MOCRA_HINT(ARTICLE_BODY) : read_name(classifier, value)->hints;
-    } else if (span_is(name, "hidden") || (span_is(name, "style") && style_hides(value))) {
-        box->hints |= MOCRA_HINT(HIDDEN);
-    } else if (span_is(name, "aria-hidden") && span_is(value, "true")) {
-        box->hints |= MOCRA_HINT(ARIA_HIDDEN);
+        break;
+    case MOCRA_NAME_ITEMPROP:
+        box->hints |= span_is(value, "articlebody") || span_is(value, "text")
+                          ? MOCRA_HINT(ARTICLE_BODY)
+                          : read_name(classifier, value)->hints;
+        break;
+    case MOCRA_NAME_HIDDEN:
+    case MOCRA_NAME_STYLE:
+        if (name == MOCRA_NAME_HIDDEN || style_hides(value)) box->hints |= MOCRA_HINT(HIDDEN);
+        break;
+    case MOCRA_NAME_ARIA_HIDDEN:
+        if (span_is(value, "true")) box->hints |= MOCRA_HINT(ARIA_HIDDEN);
+        break;
+    default:
+        break;
     }
 }
 
@@ -235,17 +256,19 @@ __attribute__((noinline)) static void classify(select_classifier *classifier, co
     // The classes of these describe the whole page, as in "has-sidebar".
     bool is_page = node->element == MOCRA_HTML_HTML || node->element == MOCRA_HTML_BODY;
     byte_span classes = {0}, role = {0};
-    mocra_html_attribute attribute;
-    for (uint32_t at = node->attributes.start;
-         mocra_html_attribute_next(tree->data, &at, node->attributes.end, &attribute);) {
-        byte_span name = span_of(tree, attribute.name), value = span_of(tree, attribute.value);
-        if (span_is(name, "class")) {
+    const mocra_html_tags *tags = classifier->tags;
+    const mocra_html_tag *tag = &tags->tags[tags->numbers[box->node]];
+    for (uint32_t at = tag->start; at < tag->end; at++) {
+        mocra_html_name name = tags->attributes[at].name;
+        byte_span value = span_of(tree, tags->attributes[at].value);
+        if (name == MOCRA_NAME_CLASS) {
             if (!is_page) read_classes(classifier, value, classes.data == NULL, box);
             if (classes.data == NULL) classes = value;
             continue;
         }
-        if (role.data == NULL && span_is(name, "role")) role = value;
-        if (name.length == strlen("itemprop")) box->microdata |= mocra_select_read_microdata(name, value);
+        if (role.data == NULL && name == MOCRA_NAME_ROLE) role = value;
+        if (name == MOCRA_NAME_ITEMPROP || name == MOCRA_NAME_ITEMTYPE)
+            box->microdata |= mocra_select_read_microdata(name, value);
         if (!is_page) read_attribute(classifier, name, value, box);
     }
     if (is_page) box->names_notice = names_notice(classes);
@@ -257,13 +280,22 @@ __attribute__((noinline)) static void classify(select_classifier *classifier, co
 }
 
 void mocra_select_classify(select_classifier *classifier, const mocra_html_tree *tree, select_box *box) {
-    markup_slot slot = markup_cache_find_tag(&classifier->tags, tree, box->node);
-    struct select_cached_tag *tag = &classifier->tag_results[slot.index];
-    if (!slot.is_filled) {
+    uint32_t number = classifier->tags->numbers[box->node];
+    struct select_cached_tag *tag = &classifier->tag_results[number % SELECT_CACHED_TAGS];
+    if (tag->number != number) {
         classify(classifier, tree, box);
-        *tag = (struct select_cached_tag){box->hints,         box->signature,         box->is_inline,
-                                          box->is_opaque,     box->names_notice,      box->links_to_fragment,
-                                          box->links_to_host, box->links_to_document, box->microdata};
+        *tag = (struct select_cached_tag){
+            .hints = box->hints,
+            .number = number,
+            .signature = box->signature,
+            .is_inline = box->is_inline,
+            .is_opaque = box->is_opaque,
+            .names_notice = box->names_notice,
+            .links_to_fragment = box->links_to_fragment,
+            .links_to_host = box->links_to_host,
+            .links_to_document = box->links_to_document,
+            .microdata = box->microdata,
+        };
         return;
     }
     box->element = tree->nodes[box->node].element;

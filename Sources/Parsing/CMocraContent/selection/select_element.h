@@ -7,6 +7,8 @@
 #include "select_bytes.h"
 #include "select_outline.h"
 
+enum { SELECT_CACHED_TAGS = 512 };
+
 typedef struct select_classifier {
     const select_dictionary *hints;
     const uint8_t *source;
@@ -22,9 +24,11 @@ typedef struct select_classifier {
         bool has_notice;
         bool names_notice;
     } name_results[MARKUP_CACHE_SLOTS + 1];
-    markup_cache tags;
+    const mocra_html_tags *tags;
+    // By the number of a tag, modulo the size.
     struct select_cached_tag {
         uint64_t hints;
+        uint32_t number;
         uint32_t signature;
         bool is_inline;
         bool is_opaque;
@@ -33,7 +37,7 @@ typedef struct select_classifier {
         bool links_to_host;
         bool links_to_document;
         uint8_t microdata;
-    } tag_results[MARKUP_CACHE_SLOTS + 1];
+    } tag_results[SELECT_CACHED_TAGS];
 } select_classifier;
 
 // Fills in the hints, signature, display and link kind of `box`, whose `node` is set.

@@ -3,6 +3,8 @@
 
 #include <assert.h>
 
+#include "select_instructions.h"
+
 // Inlining everything makes the position of each feature a constant.
 #define INLINE __attribute__((always_inline)) static inline
 
@@ -433,7 +435,7 @@ static void put_genre(feature_row *row, const select_layout *layout) {
     put_flag(row, layout->hint_sizes[HINT_PAGER] > 0);
 }
 
-static void describe_block(shared_features *restrict shared, const select_layout *layout, uint32_t index,
+INLINE void describe_block(shared_features *restrict shared, const select_layout *layout, uint32_t index,
                            uint8_t *restrict values) {
     feature_row row = {.values = values};
     const select_block *block = &layout->outline->blocks[index];
@@ -450,8 +452,8 @@ static void describe_block(shared_features *restrict shared, const select_layout
     assert(row.feature == SELECT_FEATURES);
 }
 
-void mocra_select_describe(const select_layout *layout, const uint32_t *blocks, unsigned count,
-                           select_batch *batch) {
+INLINE void describe(const select_layout *layout, const uint32_t *blocks, unsigned count,
+                     select_batch *batch) {
     shared_features shared;
     memset(shared.keys, 0, sizeof shared.keys);
     feature_row page = {.values = shared.page}, genre = {.values = shared.genre};
@@ -460,4 +462,19 @@ void mocra_select_describe(const select_layout *layout, const uint32_t *blocks, 
     assert(page.feature == PAGE_FEATURES && genre.feature == GENRE_FEATURES);
     for (unsigned lane = 0; lane < count; lane++)
         describe_block(&shared, layout, blocks[lane], batch->rows[lane]);
+}
+
+#if defined(__x86_64__)
+SELECT_WITH_AVX2 static void describe_with_avx2(const select_layout *layout, const uint32_t *blocks,
+                                                unsigned count, select_batch *batch) {
+    describe(layout, blocks, count, batch);
+}
+#endif
+
+void mocra_select_describe(const select_layout *layout, const uint32_t *blocks, unsigned count,
+                           select_batch *batch) {
+#if defined(__x86_64__)
+    if (select_best_instructions() == SELECT_AVX2) return describe_with_avx2(layout, blocks, count, batch);
+#endif
+    describe(layout, blocks, count, batch);
 }

@@ -96,7 +96,7 @@ static void collect_references(const select_choice *choice, reference_table *tab
         if (!select_is_chosen(choice, block) || outline->blocks[block].links == 0) continue;
         uint32_t link = reference_around(outline->tree, node);
         if (link == 0) continue;
-        byte_span target = fragment_of(span_of_attribute(outline->tree, link, "href"));
+        byte_span target = fragment_of(span_of_value(outline->tree, link, MOCRA_NAME_HREF));
         if (target.length == 0) continue;
         uint64_t hash = hash_of(target);
         reference *slot = slot_of(table, hash);
@@ -109,9 +109,9 @@ static void collect_references(const select_choice *choice, reference_table *tab
 // Whether a block before this one refers to the element. A link back from a note has a later source.
 static bool is_target(const mocra_html_tree *tree, const reference_table *table, uint32_t node,
                       uint32_t block) {
-    byte_span name = span_of_attribute(tree, node, "id");
+    byte_span name = span_of_value(tree, node, MOCRA_NAME_ID);
     if (name.length == 0 && tree->nodes[node].element == MOCRA_HTML_A)
-        name = span_of_attribute(tree, node, "name");
+        name = span_of_value(tree, node, MOCRA_NAME_NAME);
     const reference *slot = name.length > 0 ? slot_of(table, hash_of(name)) : NULL;
     return slot != NULL && slot->hash != 0 && slot->block < block;
 }

@@ -71,21 +71,21 @@ void mocra_select_read_head(select_outline *outline, select_vocabulary *vocabula
             byte_span text = span_of(tree, tree->nodes[item->first_child].content);
             mocra_select_count_text(vocabulary, SOURCE_TITLE, text.data, text.length, &title);
         } else if (item->element == MOCRA_HTML_SCRIPT && item->first_child != 0) {
-            if (span_starts(span_of_attribute(tree, node, "type"), "application/ld"))
+            if (span_starts(span_of_value(tree, node, MOCRA_NAME_TYPE), "application/ld"))
                 scan_linked_data(&head, span_of(tree, tree->nodes[item->first_child].content));
         } else if (item->element == MOCRA_HTML_BODY) {
-            outline->body_genres = mocra_select_genres(span_of_attribute(tree, node, "class"));
+            outline->body_genres = mocra_select_genres(span_of_value(tree, node, MOCRA_NAME_CLASS));
         } else if (item->element == MOCRA_HTML_LINK) {
-            if (!outline->address.is_known && span_is(span_of_attribute(tree, node, "rel"), "canonical"))
-                outline->address = mocra_select_read_address(span_of_attribute(tree, node, "href"));
+            if (!outline->address.is_known && span_is(span_of_value(tree, node, MOCRA_NAME_REL), "canonical"))
+                outline->address = mocra_select_read_address(span_of_value(tree, node, MOCRA_NAME_HREF));
         } else if (item->element == MOCRA_HTML_META) {
-            byte_span name = span_of_attribute(tree, node, "property");
-            if (name.length == 0) name = span_of_attribute(tree, node, "name");
+            byte_span name = span_of_value(tree, node, MOCRA_NAME_PROPERTY);
+            if (name.length == 0) name = span_of_value(tree, node, MOCRA_NAME_NAME);
             if (span_is(name, "description") || span_is(name, "og:description"))
-                add_description(&head, span_of_attribute(tree, node, "content"));
+                add_description(&head, span_of_value(tree, node, MOCRA_NAME_CONTENT));
             if (span_is(name, "og:url") && !outline->address.is_known)
-                outline->address = mocra_select_read_address(span_of_attribute(tree, node, "content"));
-            if (span_is(name, "og:type")) add_type(&head, span_of_attribute(tree, node, "content"));
+                outline->address = mocra_select_read_address(span_of_value(tree, node, MOCRA_NAME_CONTENT));
+            if (span_is(name, "og:type")) add_type(&head, span_of_value(tree, node, MOCRA_NAME_CONTENT));
         }
     }
     outline->title_words = title.words;

@@ -84,7 +84,7 @@ static bool is_control_group(const select_box *box, const select_box_state *stat
 // The tooltip beside a control is a part of that control.
 static bool is_tooltip(const select_outline *outline, const select_box *box) {
     return box->totals.blocks == 1 && outline->boxes[box->parent].totals.controls > 0 &&
-           span_is(span_of_attribute(outline->tree, box->node, "role"), "tooltip");
+           span_is(span_of_value(outline->tree, box->node, MOCRA_NAME_ROLE), "tooltip");
 }
 
 // A table, one of its rows, or a line in one of its cells.

@@ -6,12 +6,12 @@
 
 static bool is_main(const mocra_html_tree *tree, uint32_t node) {
     return tree->nodes[node].element == MOCRA_HTML_MAIN ||
-           span_is(span_of_attribute(tree, node, "role"), "main");
+           span_is(span_of_value(tree, node, MOCRA_NAME_ROLE), "main");
 }
 
 static bool is_frame(const mocra_html_tree *tree, uint32_t node, bool is_in_main) {
     uint8_t element = tree->nodes[node].element;
-    if (element == MOCRA_HTML_NAV || span_is(span_of_attribute(tree, node, "role"), "navigation"))
+    if (element == MOCRA_HTML_NAV || span_is(span_of_value(tree, node, MOCRA_NAME_ROLE), "navigation"))
         return true;
     return !is_in_main &&
            (element == MOCRA_HTML_HEADER || element == MOCRA_HTML_FOOTER || element == MOCRA_HTML_ASIDE);

@@ -58,7 +58,7 @@ static bool is_amid_content(const marker *marker, uint32_t index, uint32_t previ
 // MathJax keeps a formula's source in a script.
 static bool is_formula(const mocra_html_tree *tree, const select_box *box) {
     return box->element == MOCRA_HTML_SCRIPT &&
-           span_starts(span_of_attribute(tree, box->node, "type"), "math/tex");
+           span_starts(span_of_value(tree, box->node, MOCRA_NAME_TYPE), "math/tex");
 }
 
 // A writer links to what these play.
@@ -92,7 +92,7 @@ static void mark_elements(const marker *marker) {
         uint32_t size_min = marker->choice->states[index].is_disclosure ? 1 : HIDDEN_SIZE_MIN;
         // A rendered page has hidden="css" on what the browser found to be no tab or collapsed section.
         if ((box->hints & MOCRA_HINT(HIDDEN)) != 0 && select_chosen_size(marker->choice, box) >= size_min &&
-            !span_is(span_of_attribute(tree, node, "hidden"), "css"))
+            !span_is(span_of_value(tree, node, MOCRA_NAME_HIDDEN), "css"))
             marker->keep[node] = MOCRA_CONTENT_KEEP_HIDDEN;
         node = box->is_opaque ? mocra_html_tree_skip(tree, node, 0) : mocra_html_tree_next(tree, node, 0);
     }

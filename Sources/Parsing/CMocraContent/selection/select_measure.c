@@ -56,7 +56,7 @@ static bool is_invitation(const select_text *text) {
 static void count_control(const mocra_html_tree *tree, const select_box *box, select_box_state *state) {
     if (box->element == MOCRA_HTML_TEXTAREA) state->fields = state->text_fields = 1;
     if (box->element != MOCRA_HTML_INPUT) return;
-    byte_span type = span_of_attribute(tree, box->node, "type");
+    byte_span type = span_of_value(tree, box->node, MOCRA_NAME_TYPE);
     state->fields = span_is(type, "email") || span_is(type, "password");
     state->text_fields =
         state->fields > 0 || type.length == 0 || span_is(type, "text") || span_is(type, "tel");

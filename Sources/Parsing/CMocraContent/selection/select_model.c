@@ -9,17 +9,9 @@ static float logistic(float score) {
     return score < 0 ? lesser : 1 - lesser;
 }
 
-select_instructions mocra_select_best_instructions(void) {
-#if defined(__x86_64__)
-    if (__builtin_cpu_supports("avx2") && __builtin_cpu_supports("fma") && __builtin_cpu_supports("bmi"))
-        return SELECT_AVX2;
-#endif
-    return SELECT_PORTABLE;
-}
-
 void mocra_select_predict(const select_layout *layout, const uint32_t *blocks, uint32_t total,
                           float *probabilities) {
-    select_instructions instructions = mocra_select_best_instructions();
+    select_instructions instructions = select_best_instructions();
     select_batch batch = {0};
     for (uint32_t start = 0; start < total; start += SELECT_LANES) {
         unsigned count = total - start < SELECT_LANES ? total - start : SELECT_LANES;

@@ -4,6 +4,7 @@
 #define MOCRA_SELECT_MODEL_H
 
 #include "select_features.h"
+#include "select_instructions.h"
 
 enum {
     SELECT_TREES = 200,
@@ -37,16 +38,6 @@ typedef struct select_network {
 
 extern const select_tree mocra_select_trees[SELECT_TREES];
 extern const select_network mocra_select_network;
-
-// All give the same results.
-typedef enum select_instructions {
-    SELECT_PORTABLE,
-#if defined(__x86_64__)
-    SELECT_AVX2,
-#endif
-} select_instructions;
-
-select_instructions mocra_select_best_instructions(void);
 
 // Both set the log-odds of the first `count` rows. Those of the trees are multiplied by SELECT_LEAF_SCALE.
 void mocra_select_score_by_trees(const select_batch *batch, unsigned count, select_instructions instructions,

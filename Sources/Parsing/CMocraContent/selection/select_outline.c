@@ -278,13 +278,15 @@ int mocra_select_outline_init(select_outline *outline, const mocra_html_tree *tr
     outline->boxes = malloc(elements * sizeof *outline->boxes);
     outline->block_of = malloc(tree->count * sizeof *outline->block_of);
     builder *builder = calloc(1, sizeof *builder);
-    bool is_built = outline->boxes != NULL && outline->block_of != NULL && builder != NULL;
+    const mocra_html_tags *tags = mocra_html_tree_tags(tree);
+    bool is_built = outline->boxes != NULL && outline->block_of != NULL && builder != NULL && tags != NULL;
     if (is_built) {
         memset(outline->block_of, 0xff, tree->count * sizeof *outline->block_of);
         outline->boxes[0] = (select_box){0};
         builder->outline = outline;
         builder->classifier.hints = mocra_select_hints();
         builder->classifier.source = tree->data;
+        builder->classifier.tags = tags;
         mocra_select_vocabulary_init(&builder->vocabulary, tree);
         mocra_select_read_head(outline, &builder->vocabulary);
         is_built = walk(builder);

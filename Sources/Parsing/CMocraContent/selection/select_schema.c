@@ -15,10 +15,9 @@ static bool names_content(byte_span name) {
            span_is(name, "acceptedanswer") || span_is(name, "suggestedanswer");
 }
 
-uint8_t mocra_select_read_microdata(byte_span name, byte_span value) {
-    if (span_is(name, "itemtype"))
+uint8_t mocra_select_read_microdata(mocra_html_name name, byte_span value) {
+    if (name == MOCRA_NAME_ITEMTYPE)
         return MICRODATA_ITEM | (span_contains(value, "/product") ? MICRODATA_PRODUCT : 0);
-    if (!span_is(name, "itemprop")) return 0;
     uint8_t bits = 0;
     for (size_t start = 0, end = 0; start < value.length; start = ++end) {
         while (end < value.length && value.data[end] > ' ') end++;
@@ -109,7 +108,7 @@ int mocra_select_read_passages(const mocra_html_tree *tree, select_passages *pas
     for (uint32_t node = 1, scripts = 0; node < tree->count && scripts < SCRIPTS_MAX && result == 0; node++) {
         const mocra_html_node *item = &tree->nodes[node];
         if (item->element != MOCRA_HTML_SCRIPT || item->first_child == 0 ||
-            !span_starts(span_of_attribute(tree, node, "type"), "application/ld"))
+            !span_starts(span_of_value(tree, node, MOCRA_NAME_TYPE), "application/ld"))
             continue;
         scripts++;
         result = read_script(span_of(tree, tree->nodes[item->first_child].content), passages);

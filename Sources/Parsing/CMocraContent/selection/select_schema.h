@@ -12,7 +12,7 @@ typedef struct select_passages {
 } select_passages;
 
 // The bits of `select_microdata` that an attribute sets.
-uint8_t mocra_select_read_microdata(byte_span name, byte_span value);
+uint8_t mocra_select_read_microdata(mocra_html_name name, byte_span value);
 
 // Fills zeroed `passages` from the page's JSON-LD. Returns 0 or -ENOMEM. Either way, the caller frees
 // `letters`.

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "select_bytes.h"
+#include "select_instructions.h"
 
 enum { REFERENCE_BYTES_MAX = 10, ELLIPSIS = 0x2026, CHUNK_BYTES = 64 };
 
@@ -110,7 +111,7 @@ __attribute__((always_inline)) static inline void count_punctuation(uint32_t cod
 }
 
 // A bit for each byte that is from `first` to `last`.
-static uint64_t bytes_between(const chunk *bytes, uint8_t first, uint8_t last) {
+SELECT_INLINE uint64_t bytes_between(const chunk *bytes, uint8_t first, uint8_t last) {
     chunk_bits bits = __builtin_convertvector(*bytes - first <= (uint8_t)(last - first), chunk_bits);
     uint64_t word;
     memcpy(&word, &bits, sizeof word);
@@ -119,9 +120,8 @@ static uint64_t bytes_between(const chunk *bytes, uint8_t first, uint8_t last) {
 
 // Counts the whole words and punctuation of the ASCII text at the start, without a branch for each byte, and
 // returns their length. A chunk and eight more bytes must be readable.
-__attribute__((noinline)) static size_t count_chunk(select_vocabulary *restrict vocabulary,
-                                                    const uint8_t *data, size_t length,
-                                                    select_text *restrict text) {
+SELECT_INLINE size_t count_chunk(select_vocabulary *restrict vocabulary, const uint8_t *data, size_t length,
+                                 select_text *restrict text) {
     chunk bytes;
     memcpy(&bytes, data, sizeof bytes);
     chunk lowered = bytes | 0x20;
@@ -156,6 +156,19 @@ __attribute__((noinline)) static size_t count_chunk(select_vocabulary *restrict 
     return end;
 }
 
+#if defined(__x86_64__)
+SELECT_WITH_AVX2 static size_t count_chunk_with_avx2(select_vocabulary *restrict vocabulary,
+                                                     const uint8_t *data, size_t length,
+                                                     select_text *restrict text) {
+    return count_chunk(vocabulary, data, length, text);
+}
+#endif
+
+static size_t count_chunk_portably(select_vocabulary *restrict vocabulary, const uint8_t *data, size_t length,
+                                   select_text *restrict text) {
+    return count_chunk(vocabulary, data, length, text);
+}
+
 // Passes over ASCII white space and control characters, of which indentation has long runs.
 static inline size_t skip_spaces(const uint8_t *data, size_t at, size_t length) {
     if (at == length || data[at] > ' ') return at;
@@ -188,6 +201,10 @@ static size_t read_word(const uint8_t *data, size_t at, size_t length, uint64_t 
 
 void mocra_select_vocabulary_init(select_vocabulary *vocabulary, const mocra_html_tree *tree) {
     vocabulary->topics = mocra_select_topics();
+    vocabulary->count_chunk = count_chunk_portably;
+#if defined(__x86_64__)
+    if (select_best_instructions() == SELECT_AVX2) vocabulary->count_chunk = count_chunk_with_avx2;
+#endif
     uint32_t last = tree->count - 1;
     while (last > 0 && !tree->nodes[last].is_text) last--;
     vocabulary->end = tree->data + (last > 0 ? tree->nodes[last].content.end : 0);
@@ -201,7 +218,7 @@ void mocra_select_count_text(select_vocabulary *vocabulary, select_source source
         uint32_t code = data[at];
         bool is_ascii_word = is_letter(data[at]) || is_digit(data[at]);
         if (is_ascii_word && source == SOURCE_BODY && vocabulary->end - (data + at) >= CHUNK_BYTES + 8) {
-            size_t counted = count_chunk(vocabulary, data + at, length - at, text);
+            size_t counted = vocabulary->count_chunk(vocabulary, data + at, length - at, text);
             at += counted;
             pair = 0;
             if (counted > 0) continue;
@@ -229,17 +246,22 @@ void mocra_select_count_text(select_vocabulary *vocabulary, select_source source
 }
 
 size_t mocra_select_copy_letters(const uint8_t *data, size_t length, uint8_t *out) {
+    static const bool is_alphanumeric[0x80] = {
+        ['0' ... '9'] = true, ['A' ... 'Z'] = true, ['a' ... 'z'] = true};
     size_t count = 0;
     for (size_t at = 0; at < length;) {
         uint32_t code = data[at];
-        if (code <= ' ') {
-            at = skip_spaces(data, at, length);
+        if (code < 0x80 && code != '&') {
+            // Branches would follow the words, and mostly be mispredicted.
+            out[count] = (uint8_t)(code | 0x20);
+            count += is_alphanumeric[code];
+            at++;
             continue;
         }
-        at += code < 0x80 && code != '&' ? 1 : read_character(data + at, length - at, &code);
+        at += read_character(data + at, length - at, &code);
         if (code < 0x80) {
             out[count] = (uint8_t)(code | 0x20);
-            count += is_letter((uint8_t)code) || is_digit((uint8_t)code);
+            count += is_alphanumeric[code];
         } else if (is_spaced_letter(code) || is_unspaced(code)) {
             out[count++] = (uint8_t)(code | 0x80);
         }

@@ -10,6 +10,8 @@ typedef enum select_source { SOURCE_BODY = 0, SOURCE_TITLE = 1, SOURCE_DESCRIPTI
 
 typedef struct select_vocabulary {
     const select_dictionary *topics;
+    // The version for this processor.
+    size_t (*count_chunk)(struct select_vocabulary *, const uint8_t *, size_t, select_text *);
     // The end of the page's last text. The bytes after another text may be read up to here.
     const uint8_t *end;
     // By a word's hash, the sources that have it.

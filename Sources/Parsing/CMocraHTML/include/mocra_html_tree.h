@@ -60,6 +60,8 @@ typedef struct mocra_html_tree {
     // A node has one range of attributes, so the owner of `data` merges these. Further ones are ignored.
     mocra_html_late_attributes late[16];
     uint8_t late_count;
+    // See mocra_html_tags.h. It is set on first use, so a tree must not be used through a copy.
+    struct mocra_html_tags *tags;
 } mocra_html_tree;
 
 // Parses `data`, which is UTF-8 and must outlive the tree. Returns 0, or -ENOMEM with nothing to free.

@@ -157,7 +157,7 @@ extension MarkdownWriter {
 
     private mutating func add(image node: Node) {
         let url = urls.url(ofImage: node, in: tree)
-        if !url.isEmpty { line.add(image: url.span, alt: tree.decodedAttribute("alt", of: node)) }
+        if !url.isEmpty { line.add(image: url.span, alt: tree.decodedAttribute(.alt, of: node)) }
     }
 
     private mutating func add(player node: Node) {

@@ -72,7 +72,7 @@ struct BylineSearch: ~Escapable {
     private let language: Bytes
     private let isMonthFirst: Bool
     /// Whether a tag may mark an author or a date.
-    private let markers: PageTree.MarkupCache<Bool>
+    private let markers: PageTree.TagCache<Bool>
     private let classes: PageTree.MarkupCache<Marking>
     /// What the distance from the headline takes off a candidate's score.
     private var penalty = 0
@@ -111,7 +111,7 @@ struct BylineSearch: ~Escapable {
         self.isMonthFirst = isMonthFirst
         self.author = author
         self.date = date
-        markers = PageTree.MarkupCache(for: tree, repeating: false)
+        markers = PageTree.TagCache(for: tree, repeating: false)
         classes = PageTree.MarkupCache(for: tree, repeating: Marking())
     }
 
@@ -146,10 +146,10 @@ struct BylineSearch: ~Escapable {
             _ = read(element: node)
             return
         }
-        let slot = markers.slot(of: node, in: tree)
-        guard !slot.isFilled || markers.values[slot.index] else { return }
+        let number = tree.tagNumber(of: node)
+        guard markers[number] != false else { return }
         let isMarker = read(element: node)
-        markers.values[slot.index] = isMarker
+        markers.store(isMarker, at: number)
     }
 
     /// Returns whether the tag may mark an author or a date.
@@ -169,8 +169,8 @@ struct BylineSearch: ~Escapable {
         if tag == .body || tag == .article || tag == .main { return true }
         // The anchor of a section or of a documented name, such as "StreamWriter", repeats its title.
         if !isDate, tag == .section || tag == .dt || tag.headingLevel != nil,
-            Self.authorScore(ofName: tree.attribute("class", of: node)) == 0,
-            tree.attribute("itemprop", of: node).isEmpty
+            Self.authorScore(ofName: tree.attribute(.classes, of: node)) == 0,
+            tree.attribute(.itemprop, of: node).isEmpty
         {
             return true
         }
@@ -192,19 +192,19 @@ struct BylineSearch: ~Escapable {
     private mutating func marking(of attribute: PageTree.Attributes, seeksAuthor: Bool) -> Marking {
         let value = attribute.value
         switch attribute.name {
-        case "class":
+        case .classes:
             return classes.value(of: attribute, in: tree) {
                 Marking(author: Self.authorScore(ofName: $0), isDate: Self.namesDate($0))
             }
-        case "datetime": return Marking(isDate: true)
-        case "itemprop":
+        case .datetime: return Marking(isDate: true)
+        case .itemprop:
             return Marking(
                 author: value.contains("author") ? Score.authorProperty : 0, isDate: Self.namesDate(value))
         case _ where !seeksAuthor: return Marking()
-        case "rel": return Marking(author: value.contains("author") ? Score.authorProperty : 0)
-        case "href": return Marking(author: Self.authorScore(ofLink: value))
-        case "data-testid": return Marking(author: Self.authorScore(ofName: value))
-        case "id":
+        case .rel: return Marking(author: value.contains("author") ? Score.authorProperty : 0)
+        case .href: return Marking(author: Self.authorScore(ofLink: value))
+        case .dataTestid: return Marking(author: Self.authorScore(ofName: value))
+        case .id:
             let score = Self.authorScore(ofName: value)
             // An identifier with a dot or colon names something in a program.
             return Marking(author: score > 0 && !value.contains(anyOf: [".", ":", "writer"]) ? score : 0)
@@ -240,8 +240,8 @@ struct BylineSearch: ~Escapable {
         var node = root
         for _ in 0..<nodesMax where node != 0 {
             let mayBeName = tree[node].isText || tree[node].tag == .a
-            if tree[node].tag == .meta, tree.attribute("itemprop", of: node).equals("name") {
-                let text = ShortText(value: tree.attribute("content", of: node))
+            if tree[node].tag == .meta, tree.attribute(.itemprop, of: node).equals("name") {
+                let text = ShortText(value: tree.attribute(.content, of: node))
                 if !text.isCut, offer(author: text.span, strength: strength) { return }
             } else if mayBeName {
                 let text = ShortText(node, in: tree)
@@ -324,8 +324,8 @@ struct BylineSearch: ~Escapable {
             guard node != 0 else { break }
             guard !tree[node].isText else { continue }
             if introduces(text, of: label, node, within: root) { return true }
-            if tree.attribute("rel", of: node).equals("author")
-                || tree.attribute("itemprop", of: node).equals("name")
+            if tree.attribute(.rel, of: node).equals("author")
+                || tree.attribute(.itemprop, of: node).equals("name")
             {
                 return words <= 2
             }
@@ -400,9 +400,9 @@ extension PageTree {
     }
 
     private func isFooter(_ node: Node) -> Bool {
-        self[node].tag == .footer || attribute("role", of: node).equals("contentinfo")
-            || attribute("id", of: node).contains("footer")
-            || attribute("class", of: node).equals(anyOf: ["footer", "site-footer", "page-footer"])
+        self[node].tag == .footer || attribute(.role, of: node).equals("contentinfo")
+            || attribute(.id, of: node).contains("footer")
+            || attribute(.classes, of: node).equals(anyOf: ["footer", "site-footer", "page-footer"])
     }
 
     /// Whether a text goes on from a sentence, as "by" does in "a novel by".

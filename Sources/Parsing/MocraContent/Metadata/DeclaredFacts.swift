@@ -42,10 +42,10 @@ struct DeclaredFacts {
             offer(language, as: .language, .definitive)
         case .title where rank(of: .title) == .missing: offer(ShortText(node, in: tree), as: .title, .tag)
         case .link where rank(of: .canonical) < .definitive:
-            guard tree.attribute("rel", of: node).equals("canonical") else { return }
-            offer(ShortText(value: tree.attribute("href", of: node)), as: .canonical, .definitive)
+            guard tree.attribute(.rel, of: node).equals("canonical") else { return }
+            offer(ShortText(value: tree.attribute(.href, of: node)), as: .canonical, .definitive)
         case .script where tree[tree[node].firstChild].isText:
-            let type = tree.attribute("type", of: node)
+            let type = tree.attribute(.type, of: node)
             guard type.hasPrefix("application/ld"), type.contains("json") else { return }
             LinkedDataReader.read(tree.source(tree[node].firstChild), into: &self)
         default: break
@@ -93,15 +93,16 @@ struct DeclaredFacts {
     private mutating func read(meta node: Node, in tree: PageTree) {
         var attribute = tree.attributes(of: node)
         while attribute.advance() {
-            let isMicrodata = attribute.name.equals("itemprop")
-            guard isMicrodata || attribute.name.equals(anyOf: ["name", "property", "http-equiv"]),
+            let name = attribute.name
+            let isMicrodata = name == .itemprop
+            guard isMicrodata || name == .name || name == .property || name == .httpEquiv,
                 let (fact, namedRank) = Self.meaning(of: attribute.value)
             else { continue }
             // Microdata may describe any item in the page, such as a review.
             let rank = isMicrodata && fact != .published ? .weak : namedRank
             let isCoauthor = fact == .author && rank == .preferredTag && self.rank(of: .author) == rank
             guard isCoauthor || rank > self.rank(of: fact) else { return }
-            let value = ShortText(value: tree.attribute("content", of: node))
+            let value = ShortText(value: tree.attribute(.content, of: node))
             return isCoauthor ? add(author: value.span.authorNames()) : offer(value, as: fact, rank)
         }
     }

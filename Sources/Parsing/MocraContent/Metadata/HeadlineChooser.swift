@@ -78,7 +78,10 @@ struct HeadlineChooser: ~Escapable {
         var best: (node: Node, score: Int)?
         var seen = (firstLevel: 0, lower: 0)
         var followsSiteName = false
+        let lastFirstLevel = headings.last { tree[$0].tag == .h1 } ?? 0
         for node in headings {
+            // No later heading could score more.
+            if best?.score ?? 0 >= (node > lastFirstLevel ? 200 : 300) { break }
             let isFirstLevel = tree[node].tag == .h1
             if isFirstLevel { seen.firstLevel += 1 } else { seen.lower += 1 }
             guard isFirstLevel ? seen.firstLevel <= Self.headingsMax : seen.lower <= Self.headingsMax else {
@@ -135,8 +138,8 @@ struct HeadlineChooser: ~Escapable {
         for _ in 0..<depthMax where node != 0 {
             let tag = tree[node].tag
             if tag == .main || tag == .article { return .content }
-            if tag == .header || tag == .nav || tree.attribute("id", of: node).equals("header")
-                || tree.attribute("role", of: node).equals("banner")
+            if tag == .header || tag == .nav || tree.attribute(.id, of: node).equals("header")
+                || tree.attribute(.role, of: node).equals("banner")
             {
                 place = .banner
             }

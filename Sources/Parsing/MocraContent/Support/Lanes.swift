@@ -1,4 +1,4 @@
-internal import CMocraContent
+internal import CMocraHTML
 
 /// Sixteen bytes of a text, with zeros after its end. A comparison gives a bit for each.
 ///

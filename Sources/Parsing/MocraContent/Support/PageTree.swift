@@ -5,6 +5,7 @@ package import CMocraHTML
 package typealias Node = UInt32
 /// A part of a page's source.
 typealias SourceRange = mocra_html_range
+typealias AttributeName = mocra_html_name
 
 /// A parsed page, to select from, to write and to read metadata from. Every access to it checks its bounds.
 @safe package struct PageTree: ~Escapable {
@@ -160,8 +161,48 @@ extension PageTree {
         attribute(name, of: node).trimmed().leadingNumber
     }
 
+    /// The same four for the attributes that the index holds.
+    @inline(__always) @_lifetime(copy self)
+    func attribute(_ name: AttributeName, of node: Node) -> Bytes { source(value(name, of: node)) }
+
     @_lifetime(copy self)
-    func attributes(of node: Node) -> Attributes { Attributes(tree: self, rest: nodes[Int(node)].attributes) }
+    func decodedAttribute(_ name: AttributeName, of node: Node) -> Bytes {
+        decoded(attribute(name, of: node))
+    }
+
+    func hasAttribute(_ name: AttributeName, of node: Node) -> Bool { value(name, of: node).start != 0 }
+
+    func number(_ name: AttributeName, of node: Node) -> Int? {
+        attribute(name, of: node).trimmed().leadingNumber
+    }
+
+    /// Builds the index of the page's tags, unless it has one.
+    @inline(__always) @_lifetime(copy self)
+    func attributes(of node: Node) -> Attributes {
+        let tag = unsafe tags.pointee.tags[tagNumber(of: node)]
+        return unsafe Attributes(tree: self, all: tags.pointee.attributes, of: tag)
+    }
+
+    /// Identical start tags mostly have the same number, and others never have. It is 0 for no element.
+    @inline(__always)
+    func tagNumber(of node: Node) -> Int {
+        precondition(node < count)
+        return Int(unsafe mocra_html_tag_number(tags, node))
+    }
+
+    @inline(__always)
+    private var tags: UnsafePointer<mocra_html_tags> {
+        guard let tags = unsafe mocra_html_tree_built_tags(base) ?? mocra_html_tree_tags(base) else {
+            preconditionFailure("no memory for the tags of a page")
+        }
+        return unsafe tags
+    }
+
+    @inline(__always)
+    private func value(_ name: AttributeName, of node: Node) -> SourceRange {
+        precondition(node < count)
+        return unsafe mocra_html_tree_value(base, node, name)
+    }
 
     private func find(_ name: StaticString, in node: Node) -> mocra_html_range? {
         guard self[node].hasAttributes else { return nil }
@@ -171,30 +212,34 @@ extension PageTree {
             ? value : nil
     }
 
-    /// Reads an element's attributes as written, with their duplicates.
-    struct Attributes: ~Escapable {
+    /// Reads an element's indexed attributes as written, with their duplicates.
+    @safe struct Attributes: ~Escapable {
         private let tree: PageTree
-        private var rest: mocra_html_range
-        private var current = mocra_html_attribute()
+        private let all: UnsafePointer<mocra_html_indexed_attribute>
+        private var tag: mocra_html_tag
+        private(set) var name = AttributeName.id
+        private(set) var valueRange = SourceRange()
 
         @_lifetime(copy tree)
-        fileprivate init(tree: PageTree, rest: mocra_html_range) {
+        fileprivate init(
+            tree: PageTree, all: UnsafePointer<mocra_html_indexed_attribute>, of tag: mocra_html_tag
+        ) {
             self.tree = tree
-            self.rest = rest
+            unsafe self.all = all
+            self.tag = tag
         }
 
-        var name: Bytes { @_lifetime(copy self) get { tree.source(current.name) } }
-        var value: Bytes { @_lifetime(copy self) get { tree.source(current.value) } }
-        var valueRange: SourceRange { current.value }
+        var value: Bytes { @_lifetime(copy self) get { tree.source(valueRange) } }
+
+        /// A bit for the raw value of each name that the element has.
+        var names: UInt64 { tag.names }
 
         @inline(__always)
         mutating func advance() -> Bool {
-            guard rest.start < rest.end else { return false }
-            var at = rest.start
-            var found = mocra_html_attribute()
-            guard unsafe mocra_html_attribute_next(tree.data, &at, rest.end, &found) else { return false }
-            rest.start = at
-            current = found
+            guard tag.start < tag.end else { return false }
+            name = unsafe all[Int(tag.start)].name
+            valueRange = unsafe all[Int(tag.start)].value
+            tag.start &+= 1
             return true
         }
     }
@@ -206,6 +251,19 @@ extension PageTree {
     /// Whether the element's children are not text for a reader, as with scripts and drawings.
     func isOpaque(_ node: Node) -> Bool { unsafe mocra_select_is_opaque(base, node) }
 
+    /// False if a small element has no text for a reader, other than ASCII white space.
+    func mayHaveText(_ element: Node) -> Bool {
+        let nodesMax = 64
+        var node = element
+        for _ in 0..<nodesMax where node != 0 {
+            if self[node].isText, !isBlank(node) { return true }
+            // A text area is opaque, but may show a listing.
+            let skips = self[node].tag != .textarea && isOpaque(node)
+            node = skips ? next(skipping: node, within: element) : next(after: node, within: element)
+        }
+        return node != 0
+    }
+
     /// The `STYLED_` flags of a `style` attribute.
     static func flags(ofStyle style: Bytes) -> Int {
         Int(
@@ -213,11 +271,33 @@ extension PageTree {
         )
     }
 
-    /// Pages repeat their start tags and class names, so a pass can reuse what it has read from earlier ones.
-    /// A cache holds one of the two.
+    /// What a pass has derived from the latest start tags.
+    struct TagCache<Value: BitwiseCopyable>: ~Escapable {
+        private let entries: Table<(number: UInt32, value: Value)>
+        private static var slots: Int { 512 }
+
+        @_lifetime(copy tree)
+        init(for tree: PageTree, repeating value: Value) {
+            entries = tree.table(repeating: (UInt32.max, value), count: Self.slots)
+        }
+
+        /// By `tagNumber`.
+        subscript(number: Int) -> Value? {
+            @inline(__always) get {
+                let entry = entries[number & (Self.slots - 1)]
+                return entry.number == UInt32(truncatingIfNeeded: number) ? entry.value : nil
+            }
+        }
+
+        func store(_ value: Value, at number: Int) {
+            entries[number & (Self.slots - 1)] = (UInt32(truncatingIfNeeded: number), value)
+        }
+    }
+
+    /// Pages repeat their class names, so a pass can reuse what it has read from earlier ones.
     struct MarkupCache<Value: BitwiseCopyable>: ~Escapable {
         private let keys: Table<SourceRange>
-        let values: Table<Value>
+        private let values: Table<Value>
 
         @_lifetime(copy tree)
         init(for tree: PageTree, repeating value: Value) {
@@ -225,30 +305,16 @@ extension PageTree {
             values = tree.table(repeating: value, count: Int(MARKUP_CACHE_SLOTS) + 1)
         }
 
-        /// An element's index in `values`. Unless an identical tag has filled that, the caller must.
-        @inline(__always)
-        func slot(of node: Node, in tree: PageTree) -> (index: Int, isFilled: Bool) {
-            precondition(node < tree.count)
-            return unsafe slot { unsafe markup_cache_find_tag($0, tree.base, node) }
-        }
-
         /// What `read` returns for an attribute's value, or has returned for an identical one.
         @inline(__always)
         func value(of attribute: Attributes, in tree: PageTree, read: (Bytes) -> Value) -> Value {
             let key = attribute.valueRange
-            let slot = unsafe slot { unsafe markup_cache_find($0, tree.data, key) }
-            if !slot.isFilled { values[slot.index] = read(tree.source(key)) }
-            return values[slot.index]
-        }
-
-        @inline(__always)
-        private func slot(_ find: (UnsafeMutablePointer<markup_cache>) -> markup_slot) -> (
-            index: Int, isFilled: Bool
-        ) {
             let slot = unsafe keys.withAddress {
-                unsafe find(UnsafeMutableRawPointer($0).assumingMemoryBound(to: markup_cache.self))
+                unsafe markup_cache_find(
+                    UnsafeMutableRawPointer($0).assumingMemoryBound(to: markup_cache.self), tree.data, key)
             }
-            return (Int(slot.index), slot.is_filled)
+            if !slot.is_filled { values[Int(slot.index)] = read(tree.source(key)) }
+            return values[Int(slot.index)]
         }
     }
 }

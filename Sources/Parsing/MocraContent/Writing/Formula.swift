@@ -36,7 +36,7 @@ struct Formula: ~Copyable {
         case .script:
             self.init(
                 source: tree.firstText(in: node),
-                isDisplay: tree.attribute("type", of: node).contains("display"))
+                isDisplay: tree.attribute(.type, of: node).contains("display"))
         case .math:
             let source = tree.texSource(ofMathML: node)
             self.init(source: source, isDisplay: tree.attribute("display", of: node).equals("block"))
@@ -49,7 +49,7 @@ struct Formula: ~Copyable {
             for index in holders.indices where source.isEmpty {
                 source = tree.decodedAttribute(holders[index], of: node)
             }
-            let isDisplay = tree.attribute("class", of: node).contains(anyOf: ["display", "math-block"])
+            let isDisplay = tree.attribute(.classes, of: node).contains(anyOf: ["display", "math-block"])
             self.init(source: source, isDisplay: isDisplay || tree[node].tag == .div)
         }
     }

@@ -147,8 +147,8 @@ struct Grid: ~Escapable {
     private mutating func place(_ cell: Node) -> Int {
         while isCovered(column) { column += 1 }
         let start = column
-        let width = hasSpans ? page.tree.number("colspan", of: cell) ?? 1 : 1
-        let height = hasSpans ? page.tree.number("rowspan", of: cell) ?? 1 : 1
+        let width = hasSpans ? page.tree.number(.colspan, of: cell) ?? 1 : 1
+        let height = hasSpans ? page.tree.number(.rowspan, of: cell) ?? 1 : 1
         column += max(width, 1)
         guard width > 1 || height != 1 else { return start }
         for covered in (start..<column).clamped(to: 0..<Self.spanColumnsMax) where !isCovered(covered) {

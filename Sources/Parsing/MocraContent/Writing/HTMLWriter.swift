@@ -131,7 +131,7 @@ struct HTMLWriter: Visitor, ~Copyable, ~Escapable {
         link = node
         startInline("<a")
         write(attribute: "href", url.span)
-        write(attribute: "title", tree.decodedAttribute("title", of: node))
+        write(attribute: "title", tree.decodedAttribute(.title, of: node))
         out.append(">")
     }
 
@@ -221,8 +221,8 @@ struct HTMLWriter: Visitor, ~Copyable, ~Escapable {
         guard !url.isEmpty else { return }
         startInline("<img")
         write(attribute: "src", url.span)
-        write(attribute: "alt", tree.decodedAttribute("alt", of: node))
-        write(attribute: "title", tree.decodedAttribute("title", of: node))
+        write(attribute: "alt", tree.decodedAttribute(.alt, of: node))
+        write(attribute: "title", tree.decodedAttribute(.title, of: node))
         out.append(">")
     }
 }

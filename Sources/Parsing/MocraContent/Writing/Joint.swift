@@ -12,14 +12,13 @@ struct Joint {
     /// Something is shown in between that has no text.
     private var hasPicture = false
 
+    /// If not, only a text changes anything.
+    var isOpen: Bool { followsDigit || followsWord }
+
     /// Adds hints to a node that has its role.
     @inline(__always)
     mutating func enter(_ node: Node, _ facts: inout Facts, in page: Page) {
         if facts.role == .text {
-            guard !facts.hints.has(.space) else {
-                self = Joint()
-                return
-            }
             let text = page.tree.source(node)
             guard !text.isEmpty else { return }
             if followsDigit, text.first.isDigit {
@@ -32,7 +31,7 @@ struct Joint {
             followsWord = text.last.isLowerASCII && text[orZero: text.count - 2].isLowerASCII
             return
         }
-        guard followsDigit || followsWord else { return }
+        guard isOpen else { return }
         switch facts.role {
         case _ where facts.role.separates: self = Joint()
         case .image: hasPicture = true
@@ -46,7 +45,7 @@ struct Joint {
 
     @inline(__always)
     mutating func leave(_ node: Node, in page: Page) {
-        guard followsDigit || followsWord else { return }
+        guard isOpen else { return }
         if page[node].role.separates {
             self = Joint()
         } else if page[node].hasText {
@@ -54,7 +53,7 @@ struct Joint {
             opened = 0
         } else if opened == node {
             // An empty element with a class shows an icon or a separator.
-            if page.tree[node].tag != .a, page.tree.hasAttribute("class", of: node) { hasPicture = true }
+            if page.tree[node].tag != .a, page.tree.hasAttribute(.classes, of: node) { hasPicture = true }
             opened = 0
         }
     }
@@ -87,8 +86,8 @@ struct Joint {
     /// Word processors split a sentence, and even a number, into runs that differ only in their inline style.
     private func areRuns(in tree: PageTree) -> Bool {
         if tree[opened].tag == .font || tree[opened].tag == .u { return true }
-        if tree.hasAttribute("class", of: closed) || tree.hasAttribute("class", of: opened) { return false }
-        return tree[tree[opened].parent].tag == .p || tree.attribute("style", of: opened).contains("font")
+        if tree.hasAttribute(.classes, of: closed) || tree.hasAttribute(.classes, of: opened) { return false }
+        return tree[tree[opened].parent].tag == .p || tree.attribute(.style, of: opened).contains("font")
             || tree.hasAttribute("lang", of: opened)
     }
 }

@@ -2,18 +2,18 @@
 
 extension PageTree {
     func isCopyButton(_ node: Node) -> Bool {
-        let classes = attribute("class", of: node)
+        let classes = attribute(.classes, of: node)
         return source(self[node].firstChild).trimmed().equals(anyOf: ["copy", "copy code"])
             || classes.contains("clipboard") || (classes.contains("copy") && !classes.contains("copyright"))
-            || attribute("aria-label", of: node).hasPrefix("copy ")
+            || attribute(.ariaLabel, of: node).hasPrefix("copy ")
     }
 
     /// A tracking pixel or spacer, unless it stands in for an image that loads later.
     func isSpacer(_ image: Node) -> Bool {
-        guard let width = number("width", of: image), width < 2, let height = number("height", of: image),
+        guard let width = number(.width, of: image), width < 2, let height = number(.height, of: image),
             height < 2
         else { return false }
-        return !hasAttribute("data-src", of: image)
+        return !hasAttribute(.dataSrc, of: image)
     }
 
     /// Pages also open their menus and tabs with checkboxes and radio buttons, which stand in no line of
@@ -46,7 +46,7 @@ extension PageTree {
         if sign.count > 2, sign.hasSuffix("\u{a0}") { sign = sign.dropLast(2) }
         switch sign {
         case "#", "¶", "§", "\u{200b}", "\u{2693}", "\u{25c6}", "\u{f0c1}", "\u{1f517}":
-            return attribute("href", of: link).contains(byte: "#")
+            return attribute(.href, of: link).contains(byte: "#")
         default: return false
         }
     }
@@ -73,7 +73,7 @@ extension Page {
         let siblingsMax = 4
         let previous = tree[node].previous
         if previous != 0, self[previous].contents.has(.math),
-            tree.attribute("class", of: node).contains("katex")
+            tree.attribute(.classes, of: node).contains("katex")
         {
             return true
         }
@@ -97,7 +97,7 @@ extension Page {
         }
         let saysEdit = Self.offersEditing(label)
         guard saysEdit || isInHeading else { return false }
-        let url = tree.attribute("href", of: link)
+        let url = tree.attribute(.href, of: link)
         // A wiki links the name of a missing page to its editor.
         guard url.count <= 512, !url.contains("redlink=") else { return false }
         // In another language, only the URL shows that the link edits the heading's section.

@@ -19,7 +19,7 @@ extension Page {
     }
 
     /// For an element whose descendants have their facts.
-    @inline(__always)
+    @inline(never)
     func isLineNumber(_ node: Node, isInCode: Bool) -> Bool {
         let facts = self[node]
         guard !facts.contents.has(.words | .image), facts.role != .code else { return false }
@@ -115,7 +115,7 @@ extension Page {
         var name = tree.attribute("data-language", of: node)
         if name.isEmpty, isCode { name = tree.attribute("data-lang", of: node) }
         if !name.isEmpty { return name.checkedLanguage() }
-        var classes = tree.attribute("class", of: node)
+        var classes = tree.attribute(.classes, of: node)
         var rest = classes
         while case let word = rest.takeWord(), !word.isEmpty {
             if word.equals("brush:") || (isCode && word.equals("sourcecode")) {

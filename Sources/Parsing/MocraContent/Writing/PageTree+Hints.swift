@@ -16,14 +16,14 @@ extension PageTree {
         while attribute.advance() {
             let value = attribute.value
             switch attribute.name {
-            case "class": hints |= ofClasses(attribute)
-            case "style": hints |= Hints(style: value)
-            case "role": hints |= Hints(role: value)
-            case "hidden": if !value.equals("until-found") { hints |= .hidden }
-            case "data-cfemail": hints |= .obfuscated
-            case "aria-label", "aria-checked": hints |= .labelled
-            case "aria-hidden": if value.equals("true") { hints |= .unselectable }
-            case "data-math", "data-latex", "data-tex":
+            case .classes: hints |= ofClasses(attribute)
+            case .style: hints |= Hints(style: value)
+            case .role: hints |= Hints(role: value)
+            case .hidden: if !value.equals("until-found") { hints |= .hidden }
+            case .dataCfemail: hints |= .obfuscated
+            case .ariaLabel, .ariaChecked: hints |= .labelled
+            case .ariaHidden: if value.equals("true") { hints |= .unselectable }
+            case .dataMath, .dataLatex, .dataTex:
                 if !value.isEmpty, !value.equals("true") { hints |= .texAttribute }
             default: break
             }
@@ -58,7 +58,7 @@ extension PageTree {
         case .hr: return .rule
         case .table: return .table
         case .colgroup, .head, .noembed, .noframes, .rp, .rt, .select, .style, .title: return .skip
-        case .script: return attribute("type", of: node).hasPrefix("math/tex") ? .math : .skip
+        case .script: return attribute(.type, of: node).hasPrefix("math/tex") ? .math : .skip
         case .input: return isCheckable(node) ? .checkbox : .spaced
         case .dialog: return hasAttribute("open", of: node) ? .block : .skip
         case .template: return hasAttribute("shadowrootmode", of: node) ? .inline : .skip
@@ -87,8 +87,8 @@ extension PageTree {
     }
 
     func numbering(of list: Node) -> Numbering {
-        let style = attribute("style", of: list)
-        let classes = attribute("class", of: list)
+        let style = attribute(.style, of: list)
+        let classes = attribute(.classes, of: list)
         if style.contains(anyOf: ["lower-alpha", "lower-latin"]) || classes.contains("loweralpha") {
             return .alpha
         }
@@ -97,7 +97,7 @@ extension PageTree {
         }
         if style.contains("lower-roman") || classes.contains("lowerroman") { return .roman }
         if style.contains("upper-roman") || classes.contains("upperroman") { return .capitalRoman }
-        let type = attribute("type", of: list)
+        let type = attribute(.type, of: list)
         return Numbering(rawValue: type.count == 1 ? type[0] : 0) ?? .decimal
     }
 }

@@ -21,19 +21,19 @@ extension PageTree {
     func label(of node: Node, isInCell: Bool) -> Bytes {
         var label = Bytes(sign(ofControl: node))
         if !label.isEmpty || self[node].tag == .input { return label }
-        if isInCell || !attribute("aria-hidden", of: node).equals("true") {
-            label = decodedAttribute("aria-label", of: node).trimmed()
-            if label.isEmpty, self[node].tag == .svg, isInCell || attribute("role", of: node).equals("img") {
+        if isInCell || !attribute(.ariaHidden, of: node).equals("true") {
+            label = decodedAttribute(.ariaLabel, of: node).trimmed()
+            if label.isEmpty, self[node].tag == .svg, isInCell || attribute(.role, of: node).equals("img") {
                 label = title(ofDrawing: node).trimmed()
             }
         }
-        if label.isEmpty, isInCell { label = decodedAttribute("title", of: node).trimmed() }
+        if label.isEmpty, isInCell { label = decodedAttribute(.title, of: node).trimmed() }
         if label.isEmpty, isInCell || isInside(.li, node) { label = Bytes(sign(ofClassOf: node)) }
         return label.count <= Self.labelBytesMax ? label : Bytes()
     }
 
     func isCheckable(_ input: Node) -> Bool {
-        attribute("type", of: input).equals(anyOf: ["checkbox", "radio"])
+        attribute(.type, of: input).equals(anyOf: ["checkbox", "radio"])
     }
 
     /// A drawing, a control, or an element that is empty or declared to be a picture.
@@ -43,7 +43,7 @@ extension PageTree {
         guard element.hasAttributes, element.tag != .a, element.tag != .img, element.tag != .iframe else {
             return false
         }
-        if attribute("role", of: node).equals("img") || hasAttribute("aria-checked", of: node) { return true }
+        if attribute(.role, of: node).equals("img") || hasAttribute(.ariaChecked, of: node) { return true }
         return element.firstChild == 0 || (element.hasOneChild && isBlank(element.firstChild))
     }
 
@@ -68,7 +68,7 @@ extension PageTree {
         if self[node].tag == .input {
             return !isCheckable(node) ? "" : hasAttribute("checked", of: node) ? "☑" : "☐"
         }
-        switch attribute("aria-checked", of: node) {
+        switch attribute(.ariaChecked, of: node) {
         case "true": return "☑"
         case "false": return "☐"
         default: return ""
@@ -77,7 +77,7 @@ extension PageTree {
 
     /// Icon fonts name their signs as in "fa-check" or "bi-x-circle".
     private func sign(ofClassOf node: Node) -> StaticString {
-        var classes = attribute("class", of: node)
+        var classes = attribute(.classes, of: node)
         while case let word = classes.takeWord(), !word.isEmpty {
             let font = word.prefixLength(among: [
                 "fa-", "bi-", "icon-", "glyphicon-", "octicon-", "lucide-", "mdi-",

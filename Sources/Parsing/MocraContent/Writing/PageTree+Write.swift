@@ -24,7 +24,8 @@ extension PageTree {
     ///   - keep: One byte per node, or none. A node whose byte is 0 is skipped with its descendants. A
     ///     skipped block still separates its neighbours, and a skipped cell stays as an empty one. A script
     ///     that holds a formula is written if its parent is.
-    ///   - reveals: Whether to write a hidden element, besides those that `keep` marks so.
+    ///   - reveals: Whether to write a hidden element, besides those that `keep` marks so. It must be false
+    ///     for one without text, about which it may not be asked.
     package func write(
         _ format: WrittenContent.Format, root: Node = 0, keep: [UInt8] = [],
         resolve: @escaping WrittenContent.Resolver = { $1.append($0) }, reveals: ((Node) -> Bool)? = nil

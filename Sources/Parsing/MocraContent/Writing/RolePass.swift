@@ -7,7 +7,7 @@ struct RolePass: Visitor, ~Escapable {
     private let page: Page
     private let keep: Span<UInt8>
     private let reveals: ((Node) -> Bool)?
-    private let tags: PageTree.MarkupCache<Facts>
+    private let tags: PageTree.TagCache<Facts>
     private let classes: PageTree.MarkupCache<Hints>
     private var urls: URLSource
     private var joint = Joint()
@@ -35,7 +35,7 @@ struct RolePass: Visitor, ~Escapable {
         self.keep = keep
         self.reveals = reveals
         self.urls = urls
-        tags = PageTree.MarkupCache(for: page.tree, repeating: Facts())
+        tags = PageTree.TagCache(for: page.tree, repeating: Facts())
         classes = PageTree.MarkupCache(for: page.tree, repeating: Hints())
     }
 
@@ -43,11 +43,21 @@ struct RolePass: Visitor, ~Escapable {
     mutating func enter(_ node: Node) -> Bool {
         guard tree[node].isText else { return enter(element: node) }
         if tree[node].isSpace {
-            add(text: node, Facts(role: .text, hints: .space))
+            add(space: node)
         } else {
             add(text: node, isKept(node) || tree.isBlank(node) ? facts(ofText: node) : Facts())
         }
         return false
+    }
+
+    /// Over a third of a page's nodes only indent its source. They add nothing to their parent.
+    @inline(__always)
+    private mutating func add(space node: Node) {
+        var facts = Facts(role: .text, hints: .space)
+        inheritStyle(&facts, at: node)
+        if depths.pre == 0, depths.code == 0 { joint = Joint() }
+        noteSource(of: node)
+        page[node] = facts
     }
 
     @inline(__always)
@@ -61,7 +71,11 @@ struct RolePass: Visitor, ~Escapable {
     private mutating func enter(element node: Node) -> Bool {
         let isKept = isKept(node)
         var facts = node == 0 ? Facts(role: isKept ? .block : .skip) : facts(ofTag: node)
-        if node != 0 { facts = isKept ? self.facts(of: node, facts) : self.facts(ofUnselected: node, facts) }
+        if isKept, isPlain(node, facts) {
+            if depths.cell > 0 { facts.hints = .value }
+        } else if node != 0 {
+            facts = isKept ? self.facts(of: node, facts) : self.facts(ofUnselected: node, facts)
+        }
         place(&facts, at: node)
         switch facts.role {
         case .math, .icon:
@@ -86,7 +100,7 @@ struct RolePass: Visitor, ~Escapable {
         countDepths(page[node], tree[node].tag, step: -1)
         let role = finalRole(of: node)
         page[node].role = role
-        joint.leave(node, in: page)
+        if joint.isOpen { joint.leave(node, in: page) }
         finish(node, page[node])
     }
 
@@ -96,7 +110,7 @@ struct RolePass: Visitor, ~Escapable {
         inheritStyle(&facts, at: node)
         if depths.pre == 0, depths.code == 0 {
             if facts.role == .inline, isBoxed(node) { facts.role = .spaced }
-            joint.enter(node, &facts, in: page)
+            if facts.role == .text || joint.isOpen { joint.enter(node, &facts, in: page) }
         }
         noteSource(of: node)
     }
@@ -110,7 +124,9 @@ struct RolePass: Visitor, ~Escapable {
 
     @inline(never)
     private mutating func showsHidden(_ node: Node) -> Bool {
-        keep[orZero: Int(node)] == UInt8(MOCRA_CONTENT_KEEP_HIDDEN) || reveals?(node) == true
+        if keep[orZero: Int(node)] == UInt8(MOCRA_CONTENT_KEEP_HIDDEN) { return true }
+        guard let reveals else { return false }
+        return tree.mayHaveText(node) && reveals(node)
     }
 
     @inline(__always)
@@ -136,15 +152,28 @@ extension RolePass {
     /// What an element's start tag says, wherever it stands.
     @inline(__always)
     private mutating func facts(ofTag node: Node) -> Facts {
-        let slot = tags.slot(of: node, in: tree)
-        if !slot.isFilled {
-            let hints = tree.hints(of: node, classes: classes)
-            tags.values[slot.index] = Facts(role: tree.role(ofElement: node), hints: hints)
-        }
-        return tags.values[slot.index]
+        tags[tree.tagNumber(of: node)] ?? read(tag: node)
     }
 
+    @inline(never)
+    private mutating func read(tag node: Node) -> Facts {
+        let facts = Facts(role: tree.role(ofElement: node), hints: tree.hints(of: node, classes: classes))
+        tags.store(facts, at: tree.tagNumber(of: node))
+        return facts
+    }
+
+    /// Whether an element has the role of its name, as most have.
     @inline(__always)
+    private mutating func isPlain(_ node: Node, _ ofTag: Facts) -> Bool {
+        guard ofTag.hints.isEmpty, node != 0 else { return false }
+        switch ofTag.role {
+        case .inline, .link, .item, .list, .heading, .strong, .emphasis: return true
+        case .block: return !page[tree[node].parent].hints.has(.listing)
+        default: return false
+        }
+    }
+
+    @inline(never)
     private mutating func facts(of node: Node, _ ofTag: Facts) -> Facts {
         var facts = ofTag
         if facts.hints.has(.hidden) || tree[node].tag == .dialog, showsHidden(node) {
@@ -153,7 +182,7 @@ extension RolePass {
         }
         if facts.role == .skip { return Facts() }
         // Only one of a set of tabs is visible at a time.
-        if facts.hints.has(.hidden), tree.attribute("role", of: node).equals("tabpanel") {
+        if facts.hints.has(.hidden), tree.attribute(.role, of: node).equals("tabpanel") {
             facts.hints -= .hidden
         }
         // A root is written even if it is hidden, because the caller asked for it.
@@ -215,7 +244,7 @@ extension RolePass {
             guard depths.pre == 0, depths.control == 0 else { return .skip }
             return urls.url(ofPlayer: node, in: tree).isEmpty ? .skip : .player
         case .image:
-            return facts.hints.has(.math) && !tree.attribute("alt", of: node).isEmpty ? .math : .image
+            return facts.hints.has(.math) && !tree.attribute(.alt, of: node).isEmpty ? .math : .image
         default: if depths.pre > 0 { return facts.role }
         }
         if facts.role == .inline || (facts.role == .block && tree[node].tag == .div) {
@@ -273,7 +302,9 @@ extension RolePass {
         let tag = tree[node].tag
         if facts.role == .table { return page.settleTable(node) }
         if node == page.root { return facts.role }
-        if page.isLineNumber(node, isInCode: depths.pre > 0) { return .skip }
+        if depths.pre > 0 || facts.hints.has(.gutter), page.isLineNumber(node, isInCode: depths.pre > 0) {
+            return .skip
+        }
         if !facts.hasContent, facts.role == .inline || tag == .i,
             facts.hints.has(.labelled | .value) || depths.item > 0, isIcon(node)
         {

@@ -42,7 +42,7 @@ struct TextWriter: Visitor, ~Copyable, ~Escapable {
         case .image:
             // A picture that is all of a cell is its value.
             if let cell, !page[cell.node].hasText {
-                write(apart: page.tree.decodedAttribute("alt", of: node))
+                write(apart: page.tree.decodedAttribute(.alt, of: node))
             }
         case .math:
             let formula = Formula(node, in: page.tree)

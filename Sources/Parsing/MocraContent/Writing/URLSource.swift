@@ -11,8 +11,8 @@ struct URLSource {
     init(_ resolve: @escaping WrittenContent.Resolver) { self.resolve = resolve }
 
     mutating func url(ofLink node: Node, in tree: PageTree) -> TextBuffer {
-        let reference = tree.decodedAttribute("href", of: node)
-        if reference.isEmpty, !tree.hasAttribute("href", of: node) { return TextBuffer() }
+        let reference = tree.decodedAttribute(.href, of: node)
+        if reference.isEmpty, !tree.hasAttribute(.href, of: node) { return TextBuffer() }
         return resolved(reference.trimmed())
     }
 
@@ -43,54 +43,37 @@ struct URLSource {
     }
 }
 
-/// The attributes that may name an image's file, in order of preference. Where a lazy-loading attribute is
-/// present, `src` is a placeholder. Those that end in "srcset" hold a list of candidates.
-package let imageAttributeNames: [StaticString] = [
-    "data-src", "data-lazy-src", "data-original", "data-actualsrc", "data-lazy", "data-lazyload",
-    "data-srcset",
-    "data-lazy-srcset", "src", "srcset",
-]
+/// The attributes that may name an image's file, in order of preference. Those that end in "srcset" hold a
+/// list of candidates.
+package let imageAttributeNames: [String] = (0...AttributeName.srcset.rawValue).map {
+    unsafe String(cString: mocra_html_name_text(AttributeName(rawValue: $0)!))
+}
 
 extension PageTree {
     /// An image's URL as the page has it.
     @_lifetime(copy self)
     func reference(ofImage node: Node) -> Bytes {
-        var rankMin = 0
-        while true {
-            let (rank, written) = imageAttribute(of: node, rankMin: rankMin)
-            guard let rank else { break }
-            var value = decoded(source(written)).trimmed()
-            if Bytes(imageAttributeNames[rank]).hasSuffix("srcset") { value = value.largestCandidate() }
+        var names = attributes(of: node).names & (2 << AttributeName.srcset.rawValue - 1)
+        while names != 0, let name = AttributeName(rawValue: UInt32(names.trailingZeroBitCount)) {
+            var value = decodedAttribute(name, of: node).trimmed()
+            if name == .srcset || name == .dataSrcset || name == .dataLazySrcset {
+                value = value.largestCandidate()
+            }
             if !value.isEmpty, !value.hasUnsafeScheme { return value }
-            rankMin = rank + 1
+            names &= names - 1
         }
         // In a picture element, the source before the image may have the only URL.
         var before = self[node].previous
         if self[before].isText { before = self[before].previous }
         guard self[before].tag == .source else { return Bytes() }
-        let name: StaticString = hasAttribute("data-srcset", of: before) ? "data-srcset" : "srcset"
+        let name: AttributeName = hasAttribute(.dataSrcset, of: before) ? .dataSrcset : .srcset
         return decodedAttribute(name, of: before).largestCandidate()
-    }
-
-    /// The image's most preferred attribute from a position in `imageAttributeNames` on.
-    private func imageAttribute(of node: Node, rankMin: Int) -> (rank: Int?, value: SourceRange) {
-        let names = imageAttributeNames.span
-        var best: (rank: Int?, value: SourceRange) = (nil, SourceRange())
-        var attribute = attributes(of: node)
-        while attribute.advance() {
-            let name = attribute.name
-            guard name.first | 0x20 == "d" || name.first | 0x20 == "s",
-                let rank = (rankMin..<(best.rank ?? names.count)).first(where: { name.equals(names[$0]) })
-            else { continue }
-            best = (rank, attribute.valueRange)
-        }
-        return best
     }
 
     /// The text of the link to what an element plays.
     @_lifetime(copy self)
     func label(ofPlayer node: Node) -> Bytes {
-        let title = decodedAttribute("title", of: node).droppingBlanks()
+        let title = decodedAttribute(.title, of: node).droppingBlanks()
         return title.isEmpty ? Bytes(source(node).equals("audio") ? "Audio" : "Video") : title
     }
 

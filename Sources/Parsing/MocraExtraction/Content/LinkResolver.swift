@@ -1,3 +1,4 @@
+internal import CMocraHTML
 internal import MocraContent
 import MocraFastPath
 
@@ -26,6 +27,8 @@ final class LinkResolver {
             let prefix: [UInt8] = plainBase.bytes
             out.append(prefix.span.extracting(first: Int(plain.prefixCount)))
             out.append(reference.extracting(droppingFirst: Int(plain.start)))
+        } else if queryEncoding == .utf8, Self.isSerialized(reference) {
+            out.append(reference)
         } else if let url = try? WebURL(utf8: reference, base: base, queryEncoding: queryEncoding) {
             let href: String = url.href
             out.append(href.utf8Span.span)
@@ -35,6 +38,13 @@ final class LinkResolver {
             guard PageAsset.foreignScheme(of: other) != nil else { return }
             let bytes: [UInt8] = other.utf8.filter { $0 >= 0x20 }
             out.append(bytes.span)
+        }
+    }
+
+    private static func isSerialized(_ url: Span<UInt8>) -> Bool {
+        guard url.count <= PlainReference.bytesMax else { return false }
+        return unsafe url.withUnsafeBufferPointer {
+            unsafe mocra_html_is_serialized_url($0.baseAddress, $0.count)
         }
     }
 

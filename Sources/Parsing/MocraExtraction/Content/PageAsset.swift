@@ -19,7 +19,7 @@ package struct PageAsset: Sendable, Hashable {
     static let nestingMax: Int = 4
 
     /// The attributes from which Markdown takes an image's URL.
-    private static let imageAttributes: [String] = imageAttributeNames.map(\.description)
+    private static let imageAttributes: [String] = imageAttributeNames
 
     /// The assets of a page or an SVG file in document order, with repeats.
     package static func all(in document: HTMLDocument) -> [PageAsset] {
