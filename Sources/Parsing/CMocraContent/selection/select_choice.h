@@ -37,7 +37,7 @@ typedef struct select_box_state {
     bool ignores_microdata;
     // In the readers' comments or reviews.
     bool is_in_comments;
-    // In the section of such comments that follows an article, which is never content.
+    // In the comments or the teasers that follow an article, which are never content.
     bool is_under_article;
     // Whether it is the post of a forum or a comment.
     bool is_post;
@@ -62,6 +62,8 @@ typedef struct select_box_state {
     bool has_tabs;
     // In a hidden box that no such control opens.
     bool is_concealed;
+    // Its blocks were dropped as a closed dialog or a hidden copy.
+    bool is_unseen;
     // These describe the descendants. The sizes are of unlinked running text, code and tables, and plain
     // lists.
     uint32_t text_size;
@@ -186,10 +188,23 @@ void mocra_select_complete_product(select_choice *choice);
 // Marks the posts and their messages in the states.
 void mocra_select_find_posts(select_choice *choice);
 
-// The first sets `is_under_article`, makes those boxes part of the frame, and calls the second, which leaves
-// their blocks out.
+static inline void select_set_under_article(select_box_state *state) {
+    state->is_under_article = state->is_frame = state->is_page_frame = true;
+}
+
+// The first two set `is_under_article`, and the third leaves the blocks of those boxes out.
 void mocra_select_find_comments(select_choice *choice);
-void mocra_select_drop_comments(select_choice *choice);
+void mocra_select_find_teasers(select_choice *choice);
+void mocra_select_drop_under_article(select_choice *choice);
+
+// Whether the page declares an article, or has a box that is marked up as one from the headline up to `end`.
+bool mocra_select_has_article(const select_choice *choice, uint32_t end);
+
+// Adds the signed notes that follow a ticket.
+void mocra_select_keep_notes(select_choice *choice);
+
+// Leaves out closed dialogs, and hidden copies of chosen text. Returns 0 or -ENOMEM.
+int mocra_select_drop_unseen(select_choice *choice);
 
 // Adds the answers to a ticket or a thread, even if the model has chosen none of them.
 void mocra_select_keep_discussion(select_choice *choice);

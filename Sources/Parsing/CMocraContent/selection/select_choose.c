@@ -230,20 +230,24 @@ int mocra_select_choose(const select_layout *layout, float *probabilities, bool 
         find_frame(&choice);
         drop_menus(&choice);
         mocra_select_find_comments(&choice);
+        mocra_select_find_teasers(&choice);
+        mocra_select_drop_under_article(&choice);
         choose_on_plain_page(&choice);
         mocra_select_find_posts(&choice);
         mocra_select_keep_region(&choice);
         mocra_select_keep_messages(&choice);
         mocra_select_keep_discussion(&choice);
+        mocra_select_keep_notes(&choice);
         mocra_select_complete_product(&choice);
         result = mocra_select_keep_declared(&choice);
     }
     if (result == 0) {
         mocra_select_complete(&choice);
         if (!is_precise) fall_back_to_main(&choice);
-        mocra_select_drop_comments(&choice);
-        result = mocra_select_add_footnotes(&choice, keep);
+        mocra_select_drop_under_article(&choice);
+        result = mocra_select_drop_unseen(&choice);
     }
+    if (result == 0) result = mocra_select_add_footnotes(&choice, keep);
     if (result == 0) result = mocra_select_mark(&choice, keep);
     if (result == 0) result = mocra_select_count_left_out(&choice);
     free(choice.chosen);

@@ -25,8 +25,7 @@ static bool may_be_thread(const select_choice *choice) {
            (header->inner_hints & MOCRA_HINT(THREAD) && header->totals.size <= HEADER_SIZE_MAX);
 }
 
-// Whether the page declares an article, or has a box that is marked up as one from the headline up to `end`.
-static bool has_article(const select_choice *choice, uint32_t end) {
+bool mocra_select_has_article(const select_choice *choice, uint32_t end) {
     const select_outline *outline = choice->outline;
     if (outline->kinds[PAGE_ARTICLE] || (outline->body_genres & 1 << GENRE_STORY) != 0) return true;
     for (uint32_t block = choice->layout->headline; block < end; block++) {
@@ -34,6 +33,26 @@ static bool has_article(const select_choice *choice, uint32_t end) {
         if (strengths[HINT_ARTICLE] + strengths[HINT_STORY] + strengths[HINT_ARTICLE_BODY] != 0) return true;
     }
     return false;
+}
+
+// An author may write about comments, such as how to submit them. That section stands among the article's
+// paragraphs, and has no form, no portrait and no part that is named as a reader's.
+static bool is_authors_section(const select_choice *choice, uint32_t index) {
+    static const uint64_t names = MESSAGE_NAMES | MOCRA_HINT(AUTHOR) | MOCRA_HINT(BYLINE) | MOCRA_HINT(POST);
+    const select_outline *outline = choice->outline;
+    const select_box *box = &outline->boxes[index];
+    if (choice->states[index].fields + box->totals.images > 0 || box->inner_hints & names) return false;
+    uint32_t before = box->first_block - 1, after = box->first_block + box->totals.blocks;
+    if (select_is_title(choice, before) && before > 0) before--;
+    if (after < outline->block_count && select_is_title(choice, after)) after++;
+    bool follows_text = outline->boxes[outline->blocks[before].box].outer == box->outer;
+    if (select_is_chosen(choice, after) && select_is_prose(&outline->blocks[after]) &&
+        select_box_has(&outline->boxes[box->outer], after))
+        return follows_text || box->totals.dates == 1;
+    // A reader's comment has a dated line with their name, and a deadline looks the same. Several are a
+    // thread.
+    return follows_text && box->totals.dates == 1 &&
+           select_strengths(choice->layout, index)[HINT_ARTICLE] != 0;
 }
 
 // A box that is named for comments, and has dated ones under a title that says so, or a form to add one.
@@ -44,7 +63,7 @@ static bool is_comment_section(const select_choice *choice, uint32_t index) {
         return false;
     const select_block_layout *first = &choice->layout->blocks[box->first_block];
     if (first[0].subjects & 1 << SUBJECT_COMMENTS || first[-1].subjects & 1 << SUBJECT_COMMENTS)
-        return box->totals.dates + choice->states[index].fields > 0;
+        return box->totals.dates + choice->states[index].fields > 0 && !is_authors_section(choice, index);
     // The title may be in another language. The name may also be that of a wrapper around the article.
     return choice->states[index].fields > 0 && box->inner_hints & MOCRA_HINT(COMMENT) &&
            select_is_title(choice, box->first_block) &&
@@ -60,15 +79,14 @@ void mocra_select_find_comments(select_choice *choice) {
         select_box_state *state = &choice->states[index];
         if (!choice->states[box->parent].is_under_article) {
             if (!is_comment_section(choice, index)) continue;
-            if (!is_article && !has_article(choice, box->first_block)) return;
+            if (!is_article && !mocra_select_has_article(choice, box->first_block)) return;
             is_article = true;
         }
-        state->is_under_article = state->is_frame = state->is_page_frame = true;
+        select_set_under_article(state);
     }
-    mocra_select_drop_comments(choice);
 }
 
-void mocra_select_drop_comments(select_choice *choice) {
+void mocra_select_drop_under_article(select_choice *choice) {
     for (uint32_t index = 0; index < choice->outline->block_count; index++)
         if (choice->states[choice->outline->blocks[index].box].is_under_article)
             choice->chosen[index] = false;
@@ -127,7 +145,8 @@ void mocra_select_keep_discussion(select_choice *choice) {
         // A page that sets its comments apart under that name does not count them as its text.
         uint32_t entry = choice->states[outline->blocks[first].box].entry;
         if (select_strengths(choice->layout, outline->boxes[entry].parent)[HINT_COMMENT] != 0 ||
-            outline->kinds[PAGE_PRODUCT] || choice->layout->has_price || has_article(choice, first))
+            outline->kinds[PAGE_PRODUCT] || choice->layout->has_price ||
+            mocra_select_has_article(choice, first))
             return;
     }
     // Where the chosen posts show which markup holds a message, signatures and teasers lack it.

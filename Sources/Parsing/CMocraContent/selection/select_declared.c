@@ -5,19 +5,14 @@
 
 #include "select_bytes.h"
 #include "select_choice.h"
+#include "select_runs.h"
 #include "select_schema.h"
-#include "select_text.h"
-
-// A run of letters is hashed into 64 bits, from which each later letter shifts out a few.
-enum { RUN_SHIFT = 5, RUN_LETTERS = 64 / RUN_SHIFT + 1 };
 
 // Shorter text, such as a tag or a name, can occur in the body by chance.
 enum { PARAGRAPH_SIZE_MIN = 40 };
 
 // A line may have its amount, its unit and its name in separate blocks.
 enum { LINE_BLOCKS_MAX = 4, LINE_SIZE_MAX = 100 };
-
-enum { SLOTS_PER_LETTER = 8, SLOT_BITS_MIN = 14, SLOT_BITS_MAX = 22 };
 
 // What is known about a hash: whether JSON-LD has it, and whether the chosen text has it already.
 // A recipe may declare a line several times, so the upper bits count the occurrences that are still missing.
@@ -32,11 +27,7 @@ typedef struct declared_line {
 
 typedef struct matcher {
     select_choice *choice;
-    uint8_t *slots;
-    unsigned slot_bits;
-    // The letters of all blocks, and where those of each block start.
-    uint8_t *letters;
-    uint32_t *starts;
+    select_runs runs;
     // By box: the size of the declared lines directly in it that are not chosen.
     uint32_t *missing_sizes;
 } matcher;
@@ -49,37 +40,6 @@ static bool is_visible_text(const select_choice *choice, uint32_t index) {
            choice->outline->boxes[block->container].element != MOCRA_HTML_BUTTON;
 }
 
-static uint8_t *slot_of(const matcher *matcher, uint64_t hash) {
-    return &matcher->slots[select_word_hash(hash ^ hash >> 32) >> (64 - matcher->slot_bits)];
-}
-
-static byte_span letters_of(const matcher *matcher, uint32_t first, uint32_t count) {
-    const uint32_t *starts = &matcher->starts[first];
-    return (byte_span){matcher->letters + starts[0], starts[count] - starts[0]};
-}
-
-// Runs continue from one passage to the next, because a block may show several, divided by line breaks.
-static void mark_runs(const matcher *matcher, byte_span text, uint8_t mark) {
-    uint64_t run = 0;
-    for (size_t at = 0; at < text.length; at++) {
-        if (text.data[at] == 0) continue;
-        run = (run << RUN_SHIFT) + text.data[at];
-        if (at + 1 >= RUN_LETTERS) *slot_of(matcher, run) |= mark;
-    }
-}
-
-// The percentage of a text's runs that have a mark.
-static size_t marked_percent(const matcher *matcher, byte_span text, uint8_t mark) {
-    if (text.length < RUN_LETTERS) return 0;
-    uint64_t run = 0;
-    size_t marked = 0;
-    for (size_t at = 0; at < text.length; at++) {
-        run = (run << RUN_SHIFT) + text.data[at];
-        marked += at + 1 >= RUN_LETTERS && *slot_of(matcher, run) & mark;
-    }
-    return 100 * marked / (text.length + 1 - RUN_LETTERS);
-}
-
 // The hash ignores order, because a page may show "flour, 400 g" and declare "400 g flour".
 static uint8_t *slot_of_line(const matcher *matcher, byte_span text) {
     uint64_t sum = 0;
@@ -87,24 +47,13 @@ static uint8_t *slot_of_line(const matcher *matcher, byte_span text) {
         uint64_t hash = select_word_hash(text.data[at]);
         sum += hash * (hash >> 32);
     }
-    return slot_of(matcher, sum);
-}
-
-static void read_blocks(const matcher *matcher) {
-    const select_outline *outline = matcher->choice->outline;
-    const mocra_html_tree *tree = outline->tree;
-    uint32_t length = 0;
-    for (uint32_t node = 0; (node = mocra_html_tree_next(tree, node, 0)) != 0;) {
-        if (outline->block_of[node] == MOCRA_SELECT_NONE) continue;
-        byte_span text = span_of(tree, tree->nodes[node].content);
-        length += (uint32_t)mocra_select_copy_letters(text.data, text.length, matcher->letters + length);
-        matcher->starts[outline->block_of[node] + 1] = length;
-    }
+    return select_slot_of(&matcher->runs, sum);
 }
 
 static void mark_kept_runs(const matcher *matcher) {
     for (uint32_t index = 0; index < matcher->choice->outline->block_count; index++)
-        if (matcher->choice->chosen[index]) mark_runs(matcher, letters_of(matcher, index, 1), RUN_KEPT);
+        if (matcher->choice->chosen[index])
+            mocra_select_mark_runs(&matcher->runs, select_letters_of(&matcher->runs, index, 1), RUN_KEPT);
 }
 
 static void keep_paragraphs(const matcher *matcher) {
@@ -117,18 +66,20 @@ static void keep_paragraphs(const matcher *matcher) {
         if (choice->chosen[index] || select_is_linked(block) || !is_visible_text(choice, index)) continue;
         bool may_match = block->text.size >= PARAGRAPH_SIZE_MIN || select_is_sentence(block) ||
                          block->breaks > 1 || select_is_chosen(choice, index - 1);
-        byte_span text = letters_of(matcher, index, 1);
-        if (!may_match || marked_percent(matcher, text, RUN_DECLARED) < DECLARED_PERCENT_MIN) continue;
+        byte_span text = select_letters_of(&matcher->runs, index, 1);
+        if (!may_match ||
+            mocra_select_marked_percent(&matcher->runs, text, RUN_DECLARED) < DECLARED_PERCENT_MIN)
+            continue;
         if (!knows_kept) mark_kept_runs(matcher);
         knows_kept = true;
-        if (marked_percent(matcher, text, RUN_KEPT) == 100) continue;
+        if (mocra_select_marked_percent(&matcher->runs, text, RUN_KEPT) == 100) continue;
         choice->chosen[index] = true;
-        mark_runs(matcher, text, RUN_KEPT);
+        mocra_select_mark_runs(&matcher->runs, text, RUN_KEPT);
     }
 }
 
 static declared_line match_line(const matcher *matcher, uint32_t start, uint32_t end) {
-    uint8_t *slot = slot_of_line(matcher, letters_of(matcher, start, end - start));
+    uint8_t *slot = slot_of_line(matcher, select_letters_of(&matcher->runs, start, end - start));
     return (declared_line){*slot & LINE_DECLARED ? slot : NULL, start, end};
 }
 
@@ -195,25 +146,15 @@ static void keep_lines(const matcher *matcher) {
 
 static int keep_passages(select_choice *choice, const select_passages *passages) {
     const select_outline *outline = choice->outline;
-    size_t text_bytes = 0;
-    for (uint32_t node = 1; node < outline->tree->count; node++)
-        if (outline->block_of[node] != MOCRA_SELECT_NONE)
-            text_bytes += span_of(outline->tree, outline->tree->nodes[node].content).length;
-    size_t slots_min = SLOTS_PER_LETTER * (passages->length + outline->boxes[0].totals.size);
-    unsigned bits = SLOT_BITS_MIN;
-    while (bits < SLOT_BITS_MAX && (size_t)1 << bits < slots_min) bits++;
     matcher matcher = {
         .choice = choice,
-        .slots = calloc((size_t)1 << bits, 1),
-        .slot_bits = bits,
-        .letters = malloc(text_bytes),
-        .starts = calloc((size_t)outline->block_count + 1, sizeof *matcher.starts),
         .missing_sizes = calloc(outline->box_count, sizeof *matcher.missing_sizes),
     };
-    bool is_allocated = matcher.slots != NULL && matcher.letters != NULL && matcher.starts != NULL &&
+    bool is_allocated = mocra_select_runs_init(&matcher.runs, outline, passages->length) == 0 &&
                         matcher.missing_sizes != NULL;
     if (is_allocated) {
-        mark_runs(&matcher, (byte_span){passages->letters, passages->length}, RUN_DECLARED);
+        // A block may show several passages, divided by line breaks.
+        mocra_select_mark_runs(&matcher.runs, (byte_span){passages->letters, passages->length}, RUN_DECLARED);
         bool has_lines = false;
         for (size_t at = 0; at < passages->length;) {
             byte_span text = {passages->letters + at, strlen((const char *)passages->letters + at)};
@@ -224,13 +165,10 @@ static int keep_passages(select_choice *choice, const select_passages *passages)
             if (*slot <= UINT8_MAX - LINE_MISSING) *slot += LINE_MISSING;
             has_lines = true;
         }
-        read_blocks(&matcher);
         keep_paragraphs(&matcher);
         if (has_lines) keep_lines(&matcher);
     }
-    free(matcher.slots);
-    free(matcher.letters);
-    free(matcher.starts);
+    mocra_select_runs_free(&matcher.runs);
     free(matcher.missing_sizes);
     return is_allocated ? 0 : -ENOMEM;
 }

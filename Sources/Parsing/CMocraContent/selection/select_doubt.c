@@ -117,6 +117,8 @@ int mocra_select_count_left_out(const select_choice *choice) {
     tally *tallies = calloc(outline->block_count, sizeof *tallies);
     if (tallies == NULL) return -ENOMEM;
     for (uint32_t index = 0; index < outline->block_count; index++) {
+        if (choice->states[outline->blocks[index].box].is_unseen)
+            tallies[places[index].first_copy].is_known = true;
         if (!choice->chosen[index]) continue;
         tallies[places[index].first_copy].is_known = true;
         tallies[places[index].first_alike].kept_size += outline->blocks[index].text.size;

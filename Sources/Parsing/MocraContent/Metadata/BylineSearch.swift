@@ -166,7 +166,7 @@ struct BylineSearch: ~Escapable {
         guard strength > 0 || isDate else { return false }
         let tag = tree[node].tag
         // Classes such as "author-jane" on the page or article itself mark no byline.
-        if tag == .body || tag == .article || tag == .main { return true }
+        if tag == .html || tag == .body || tag == .article || tag == .main { return true }
         // The anchor of a section or of a documented name, such as "StreamWriter", repeats its title.
         if !isDate, tag == .section || tag == .dt || tag.headingLevel != nil,
             Self.authorScore(ofName: tree.attribute(.classes, of: node)) == 0,
