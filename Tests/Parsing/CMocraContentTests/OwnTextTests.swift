@@ -20,7 +20,7 @@ private func cards(ending: String, count: Int = 3) -> String {
     "<div class=row>"
         + (0..<count).map {
             "<div class=card><h3><a href=/news/\($0)>Room \($0) gets new windows</a></h3><p>The windows of "
-                + "room \($0) are replaced next week, while its classes meet in the library\(ending)</p></div>"
+                + "room \($0) are replaced next week, while classes meet outside\(ending)</p></div>"
         }.joined() + "</div>"
 }
 
@@ -67,8 +67,8 @@ extension SelectedPage {
     @Test("a short article has neither its teasers nor their title", arguments: [0, 3])
     func teasers(count: Int) {
         let page = SelectedPage(
-            "<title>Kettle</title><div><article><h1>Kettle</h1><p>Kim, May 4, 2026</p><p>\(first)</p></article>"
-                + "<div><h2>Related</h2>\(cards(ending: "...", count: count))</div></div>")
+            "<title>Kettle</title><div><article><h1>Kettle</h1><p>Kim, May 4, 2026</p><p>\(first)</p>"
+                + "</article><div><h2>Related</h2>\(cards(ending: "...", count: count))</div></div>")
         #expect(page.markdown == "# Kettle\n\nKim, May 4, 2026\n\n\(first)")
     }
 

@@ -8,7 +8,7 @@ import Testing
         arguments: [
             "<p class=a CLASS=b id='c'>one<p class=a CLASS=b id='c'>two<p class=a CLASS=b id='d'>",
             "<img\n  data-src=\"a\" src = b srcset hidden/><img data-testid=x data-lazy-srcset=y>",
-            "<body><b title=x><p>reopened<p>twice</b><body class=late><svg><image href=a /></svg><image href=a />",
+            "<body><b title=x><p>one<p>two</b><body class=late><svg><image href=a /></svg><image href=a />",
             (0..<400).map { "<a href=/\($0 % 150) rel=r\($0 % 7)>link</a>" }.joined(),
         ])
     func values(html: String) throws {
