@@ -1,4 +1,5 @@
 // Finds the links for keyboard users that stand between a page's headline and its text.
+internal import CMocraHTML
 
 extension PageTree {
     /// Only links before the first text of this length are examined, and only a few short ones.

@@ -13,7 +13,7 @@ import Testing
         ])
     func values(html: String) throws {
         var html = html
-        try unsafe html.withUTF8 { bytes in
+        try html.withUTF8 { bytes in
             let tree = UnsafeMutablePointer<mocra_html_tree>.allocate(capacity: 1)
             defer { unsafe tree.deallocate() }
             try #require(unsafe mocra_html_tree_init(tree, bytes.baseAddress, bytes.count, false) == 0)

@@ -1,3 +1,5 @@
+internal import CMocraHTML
+
 /// GitHub-flavoured Markdown: turns the roles of a page's nodes into blocks and inline content.
 struct MarkdownWriter: Visitor, ~Copyable, ~Escapable {
     private let page: Page

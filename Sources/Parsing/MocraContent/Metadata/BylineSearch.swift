@@ -1,3 +1,5 @@
+internal import CMocraHTML
+
 /// Finds a missing author and date in the visible page. A candidate scores by its markup and by its distance
 /// from the headline.
 struct BylineSearch: ~Escapable {

@@ -1,3 +1,5 @@
+internal import CMocraHTML
+
 /// What a page declares about itself, in `title`, `meta`, `link` and `script` elements.
 struct DeclaredFacts {
     enum Fact: Int, CaseIterable {

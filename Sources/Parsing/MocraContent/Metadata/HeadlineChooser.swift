@@ -1,3 +1,5 @@
+internal import CMocraHTML
+
 /// Chooses among a page's declared titles and its headings, without the site's name that titles often add.
 struct HeadlineChooser: ~Escapable {
     private enum Place { case unmarked, banner, content }

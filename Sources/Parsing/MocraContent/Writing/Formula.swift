@@ -1,3 +1,5 @@
+internal import CMocraHTML
+
 /// A formula as one line of TeX, without delimiters.
 struct Formula: ~Copyable {
     private(set) var tex = TextBuffer()

@@ -1,3 +1,5 @@
+internal import CMocraHTML
+
 /// Lays a table's cells out on a grid, for Markdown and plain text. A cell that spans several places is
 /// repeated in each of them.
 ///

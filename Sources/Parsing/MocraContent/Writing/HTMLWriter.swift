@@ -1,3 +1,5 @@
+internal import CMocraHTML
+
 /// Clean HTML. Tag and attribute names come from the lists here, and never from the page.
 struct HTMLWriter: Visitor, ~Copyable, ~Escapable {
     private let page: Page

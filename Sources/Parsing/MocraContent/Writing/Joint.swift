@@ -1,3 +1,5 @@
+internal import CMocraHTML
+
 /// What lies between the latest text and the current node.
 ///
 /// It finds the places where two numbers or words would join, because only a style sheet or an icon keeps

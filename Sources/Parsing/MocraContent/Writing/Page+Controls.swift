@@ -1,4 +1,5 @@
 // Recognizes what is on a page but is no content: its controls, and the copies of images and formulas.
+internal import CMocraHTML
 
 extension PageTree {
     func isCopyButton(_ node: Node) -> Bool {

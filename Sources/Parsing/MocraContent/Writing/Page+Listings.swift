@@ -1,4 +1,5 @@
 // Recognizes code blocks that are no `pre` element, their line numbers and their language.
+internal import CMocraHTML
 
 extension Page {
     /// White space and a few anchors may come before a listing's first line.

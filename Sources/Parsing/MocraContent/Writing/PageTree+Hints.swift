@@ -1,4 +1,5 @@
 internal import CMocraContent
+internal import CMocraHTML
 
 extension PageTree {
     /// Reads what an element's class, style and role say about it, in one pass over its attributes.

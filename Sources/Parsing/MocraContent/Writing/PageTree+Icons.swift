@@ -1,4 +1,5 @@
 // Gives an icon the text that a screen reader would say for it.
+internal import CMocraHTML
 
 extension PageTree {
     /// Longer text is not treated as an icon's label.

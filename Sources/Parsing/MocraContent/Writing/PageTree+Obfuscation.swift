@@ -1,5 +1,6 @@
 // Cloudflare replaces what looks like an e-mail address with a placeholder, which its script decodes. The
 // attribute `data-cfemail` has the text in hexadecimal, each byte XORed with a key that comes first.
+internal import CMocraHTML
 
 extension PageTree {
     /// Whether an element is such a placeholder, with a well-formed attribute.

@@ -1,4 +1,5 @@
 internal import CMocraContent
+internal import CMocraHTML
 
 /// The first pass: decides what each node is to a reader, and notes what it contains.
 ///

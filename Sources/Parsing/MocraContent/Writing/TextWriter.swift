@@ -1,3 +1,5 @@
+internal import CMocraHTML
+
 /// Plain text: a blank line between paragraphs, a line for each list item and table row, and tabs between
 /// cells.
 struct TextWriter: Visitor, ~Copyable, ~Escapable {
