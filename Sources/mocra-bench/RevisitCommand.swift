@@ -32,8 +32,12 @@ struct RevisitCommand: Benchmark {
         }
         let machine = RevisitMachine(range)
         let daily = simulate { _, _, _ in Self.dayMs }
+        var site = RevisitMachine.Site()
         let adaptive = simulate { state, sinceMs, hasChanged in
-            Double(machine.visited(&state, sinceMs: sinceMs, hasChanged: hasChanged))
+            if let sinceMs { machine.visited(&state, &site, sinceMs: sinceMs, hasChanged: hasChanged) }
+            // Each page is a site of its own, so that nothing but its own visits helps it.
+            if sinceMs == nil { site = RevisitMachine.Site() }
+            return Double(machine.intervalMs(state, site))
         }
         let ratio = Double(adaptive.fetches) / Double(daily.fetches)
         for (name, result) in [("daily recrawl", daily), ("--revisit \(revisit)", adaptive)] {

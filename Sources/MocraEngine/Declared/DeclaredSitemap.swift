@@ -80,6 +80,7 @@ struct DeclaredSitemap: Sendable {
         var output = NodeOutput()
         for warning in found.warnings { output.warn(warning) }
         output.notes[.announcements] = found.notes[.announcements]
+        output.notes[flag: .isWholeSitemap] = found.notes[flag: .isWholeSitemap]
         for listed in found.entrySlices.joined() {
             guard listed.node != SiteSitemap.key else {
                 output.follow(entry: try withHeaders(listed))

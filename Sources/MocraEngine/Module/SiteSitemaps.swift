@@ -351,7 +351,8 @@ struct SiteSitemap: Node {
             case _ where more.bytes > 4 * limits.decodedBytesMax: unusable += 1
             case .page:
                 page.priority = SitemapPriority.request(entry, now: now)
-                if let time = entry.lastModified, requests.count < MoreEntries.sliceCount {
+                if requests.count < MoreEntries.sliceCount {
+                    let time = entry.lastModified ?? WallClockInstant(milliseconds: 0)
                     announcements.append((target.foldingSpelling, time))
                 }
                 addPage(target)
@@ -371,6 +372,7 @@ struct SiteSitemap: Node {
         output.emit(SiteItem(response, title: nil, links: requests.count + more.count, failure: failure))
         if more.count > 0 { output.moreEntries = more }
         output.notes[.announcements] = announcements
+        output.notes[flag: .isWholeSitemap] = failure == nil && report?.format.isFeed == false
         // Files come first, so that one which is also an entry is not refused for its host.
         output.follow(contentsOf: files + requests)
         output.skip(tooDeep, for: .depth)

@@ -248,6 +248,10 @@ extension EngineConfiguration {
             .optionalNumber(\.frontier.maxPagesPerDomain, 1...1_000_000_000_000, .count),
             "Maximum URLs to fetch per registrable domain in a run, across all its hosts."),
         ConfigurationKey(
+            "frontier.refresh_share", .run(job: .any, api: true, version: 10, widens: .never),
+            .ratio(\.frontier.refreshShare),
+            "Fraction of a recrawl's budget that goes to known pages while new ones wait too."),
+        ConfigurationKey(
             "frontier.max_bytes", .run(job: .atMost, api: true, version: 1, widens: .never),
             .optionalNumber(\.frontier.maxBytes, 1...(1 << 60), .bytes),
             "Maximum page bytes to download per run, before decompression. In-flight requests"

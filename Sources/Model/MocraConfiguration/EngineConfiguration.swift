@@ -168,6 +168,8 @@ public struct FrontierConfiguration: Sendable, Equatable {
     public var maxPagesPerHost: Int?
     /// Maximum URLs to fetch from one registrable domain in a run; nil for no limit.
     public var maxPagesPerDomain: Int?
+    /// The part of a recrawl's budget that goes to known pages while new ones wait too.
+    public var refreshShare: Double = 0.5
     /// Maximum bytes of pages to receive in a run; nil for no limit.
     public var maxBytes: Int?
     /// Maximum bytes to receive from one host in a run; nil for no limit.

@@ -33,7 +33,7 @@ public enum SkipReason: String, Sendable, Hashable, CaseIterable {
     case rejected
     /// A request, a response or an item that a middleware dropped. It is not part of the ledger.
     case dropped
-    /// In a recrawl of documents, the site's own list of changes covers the page and does not name it.
+    /// A later pass of a recrawl has no reason to visit the page, or leaves that to its schedule.
     case unchanged
 }
 
@@ -58,7 +58,9 @@ extension SkipReason {
         case .incomplete: "a required field is missing"
         case .rejected: "it was rejected, or not approved in time"
         case .dropped: "a middleware dropped it"
-        case .unchanged: "the site's list of changes says that it has not changed since the last pass"
+        case .unchanged:
+            "the site's list of changes or its sitemap says that it has not changed since the last pass, or"
+                + " the recrawl visits it in a later pass"
         case .blocked: "the address is not public, and download_config.address_policy is \"public\""
         }
     }

@@ -42,6 +42,26 @@ struct PageReadingTests {
         for page in pages { #expect(try !page.reading(after: first).isStored) }
     }
 
+    @Test func `an age in a time element counts by its datetime, unless that is a build date`() throws {
+        func reading(_ label: String, _ time: String, _ age: String) throws -> PageReading {
+            try Page(html: "<main><p>\(label) <time datetime=2027-01-\(time)Z><b>\(age)</b></time>").reading()
+        }
+        let first: PageReading = try reading("Scritto", "05T10:00:00", "2 ore fa")
+        #expect(try reading("Scritto", "05T10:00:00", "3 ore fa").digest == first.digest)
+        #expect(try reading("Scritto", "06T10:00:00", "2 ore fa").digest != first.digest)
+        #expect(try reading("Scritto", "05T10:00:00", "5 gennaio 2027").digest != first.digest)
+        #expect(first.formerDigest == first.strictDigest)
+        let built: PageReading = try reading("Last updated", "05T10:00:00", "2 hours ago")
+        #expect(try reading("Last updated", "06T11:00:00", "just now").digest == built.digest)
+    }
+
+    @Test func `a Japanese deadline counts, and version 0.8.0's digest is still known`() throws {
+        let readings: [PageReading] = try [3, 7].map { try Page(html: "<main><p>取消<p>\($0)日前").reading() }
+        #expect(readings[0].digest != readings[1].digest)
+        #expect(readings[0].formerDigest != nil)
+        #expect(readings[0].formerDigest == readings[1].formerDigest)
+    }
+
     @Test func `the reading of an error page is not kept`() throws {
         let reading: PageReading = try Page(html: "<p>Something went wrong").reading()
         #expect(reading.problem == .errorMessage)

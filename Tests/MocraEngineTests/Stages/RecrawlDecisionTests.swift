@@ -103,48 +103,4 @@ struct OneStepSpider: Spider {
     func massRemovals(count: Int, total: Int, isMass: Bool) {
         #expect(RemovalMachine.isMass(count, of: total) == isMass)
     }
-
-    private let machine = RevisitMachine(Duration.seconds(1)...Duration.seconds(900))
-
-    @Test("a page that changes less often gets longer revisit intervals, which at most double")
-    func intervalsFollowTheChangesAndAtMostDouble() {
-        let last = [1, 5, 1_000].map { (period: Int) -> Int64 in
-            var state = RevisitMachine.State()
-            var interval = machine.visited(&state, sinceMs: nil, hasChanged: true)
-            #expect(interval == 1_000)
-            for visit in 1...200 {
-                let next = machine.visited(&state, sinceMs: interval, hasChanged: visit % period == 0)
-                #expect((1_000...min(900_000, 2 * interval)).contains(next))
-                interval = next
-            }
-            return interval
-        }
-        #expect(last[0] * 5 < last[1] && last[1] * 5 < last[2], "\(last)")
-    }
-
-    @Test("a recrawled page's retry interval doubles after each failure, and resets after a success")
-    func failuresBackOffUntilAVisitSucceeds() {
-        var state = RevisitMachine.State()
-        let waits = (0..<100).map { _ in machine.failed(&state) }
-        #expect(waits.prefix(3) == [1_000, 2_000, 4_000] && waits.last == 900_000)
-        _ = machine.visited(&state, sinceMs: 1_000, hasChanged: false)
-        #expect(machine.failed(&state) == 1_000)
-    }
-
-    @Test("a sitemap's lastmod causes an early revisit only if it is new and credible")
-    func announcements() {
-        let day: Int64 = 86_400_000
-        let table: [(name: Comment, known: Int64, new: Int64, falseOnes: Int, isEarly: Bool)] = [
-            ("after the last reading", 1, day + 600, 0, true), ("before it", 1, day + 400, 0, false),
-            ("repeated", day + 600, day + 600, 0, false), ("a date without a time", 1, day, 0, true),
-            ("the first such date", 0, day, 0, false), ("far in the future", 1, 9 * day, 0, false),
-            ("from a sitemap that has lied", 1, day + 600, 2, false),
-        ]
-        for row in table {
-            var state = RevisitMachine.State()
-            (state.lastModified, state.falseAnnouncements) = (row.known, row.falseOnes)
-            let isEarly = machine.announced(&state, lastModified: row.new, readAt: day + 500, now: day + 900)
-            #expect(isEarly == row.isEarly, row.name)
-        }
-    }
 }

@@ -15,16 +15,15 @@ package struct ComparisonRules: Sendable, Equatable {
             + #"(?:\#(day)(?:(?:T|,? (?:at )?)\#(time))?|\#(time)|[\d.]+ ?(?:ms|seconds|secs?)\b)"#
             + #"|"(?:generated_?(?:at|on)|built_?at|(?:last_?)?build_?(?:date|time))":(?:"[^"]*"|[\d.]+)"#)
     /// A time that is given by its distance from now. Years before a full stop or comma are usually prose.
-    private static let ages = TextPattern(
+    static let ages = TextPattern(
         literal: #"(?i)\b(?:(?:about|over|almost|less than) )?(?:(?:\d{1,3}|an?|one|a few) ?"#
             + #"(?:(?:second|sec|minute|min|hour|hr|day|week|wk|month|mo|yr|moment)s?\.?|[smhdwy]"#
             + #"|years?(?! ago[.,]))(?:,| and)? ){1,3}ago\b|\b(?:just now|yesterday)\b(?![.,])"#
             + #"|\b(?:vor|il y a|hace) (?:\d{1,3}|eine[mr]|une?|una) (?:sekunde|seconde|segundo|minut[eo]"#
             + #"|stunde|heure|hora|tag|jour|día|woche|semaine|semana|monat|mois|mes|jahr|an|año)"#
-            + #"(?:e?[ns])?\b"#
-            // After a month or before more words, 前 marks a deadline.
-            + #"|(?<![月\d])(?<!月 )\d{1,3} ?(?:秒|分钟|分鐘|分|小时|小時|時間|天|日|周|週間|个月|か月)"#
-            + #"前(?![\p{Han}\p{Hiragana}])"#)
+            + #"(?:e?[ns])?\b"#)
+    /// What shows that the text of a `time` element is a date or a time of day, and no age.
+    private static let dateParts = TextPattern(literal: #"\d{4}|\d:\d\d"#)
     /// A longer block is prose, whose ages were written by its author.
     private static let labelBytesMax: Int = 120
     /// URL parameters whose names say that they authorize or track a request, and Cloudflare's encrypted
@@ -57,14 +56,34 @@ package struct ComparisonRules: Sendable, Equatable {
         Self.buildDates.removingMatches(from: comparable(fields: text))
     }
 
-    /// A page's text without ages such as "21 seconds ago" in its bylines and labels. Nil if it has no age.
+    /// A page's text without ages such as "21 seconds ago" in its bylines and labels. The age in a `time`
+    /// element, in any language, gives way to its `datetime`. Nil if it has no age.
     package static func removingAges(from page: VisibleText) -> [UInt8]? {
-        guard ages.firstMatch(in: page.text) != nil else { return nil }
+        var times = page.times.filter(isAge)[...]
+        guard !times.isEmpty || ages.firstMatch(in: page.text) != nil else { return nil }
         return page.blocks.flatMap { block -> [UInt8] in
-            let text = Array(String(decoding: block.text, as: UTF8.self).utf8)
-            return text.count > labelBytesMax || block.hasCode ? text : ages.removingMatches(from: text)
+            var (text, start): ([UInt8], Int) = ([], block.text.startIndex)
+            while let time = times.first, time.range.lowerBound < block.text.endIndex {
+                times.removeFirst()
+                guard time.range.lowerBound >= start, time.range.upperBound <= block.text.endIndex else {
+                    continue
+                }
+                text += block.text[start..<time.range.lowerBound]
+                if block.text[time.range.lowerBound] == UInt8(ascii: " ") { text.append(UInt8(ascii: " ")) }
+                text += time.value.utf8
+                start = time.range.upperBound
+            }
+            return removing(ages, from: text + block.text[start...], in: block)
         }
     }
+
+    static func removing(_ pattern: TextPattern, from bytes: [UInt8], in block: VisibleText.Block) -> [UInt8]
+    {
+        let text = Array(String(decoding: bytes, as: UTF8.self).utf8)
+        return block.text.count > labelBytesMax || block.hasCode ? text : pattern.removingMatches(from: text)
+    }
+
+    static func isAge(_ time: VisibleText.Time) -> Bool { dateParts.firstMatch(in: time.text) == nil }
 
     /// The part of a list of links that counts. Targets are not visible, so random-looking parts are dropped.
     package func comparable(references: String) -> [UInt8] {

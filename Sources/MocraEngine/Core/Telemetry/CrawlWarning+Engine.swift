@@ -185,7 +185,8 @@ extension CrawlWarning {
     }
 
     package static func sitemapMissing(_ url: WebURL) -> CrawlWarning {
-        CrawlWarning("sitemap_missing", at: url, remedy: "pass the sitemap as a seed URL with --sitemap")
+        CrawlWarning(
+            "sitemap_missing", example: url.href, remedy: "pass the sitemap as a seed URL with --sitemap")
     }
 
     package static func sitemapLimit(_ url: WebURL, _ limits: SitemapLimits) -> CrawlWarning {

@@ -58,6 +58,7 @@ extension RunSummary {
                 + (itemsRefused > 0 ? " (\(HumanText.count(itemsRefused)) refused)" : ""))
         if let advice = progress.bottlenecks.mainAdvice { lines.append("speed    \(advice)") }
         if let changes = progress.changes { lines.append("changes  \(changes.text)") }
+        if let freshness = progress.changes?.freshness { lines.append("index    \(freshness.text)") }
         if progress.counters.rendered > 0 {
             lines.append("rendered \(HumanText.count(progress.counters.rendered, "page"))")
         }

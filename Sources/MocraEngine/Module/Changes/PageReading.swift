@@ -36,6 +36,8 @@ struct PageReading: Sendable {
     private(set) var digest: UInt64 = 0
     /// What `digest` was up to version 0.7, which counted ages and all navigation in `main`. Nil if the same.
     private(set) var strictDigest: UInt64?
+    /// What it was in version 0.8.0, which read ages by their words alone. Nil if the same, and not stored.
+    private(set) var formerDigest: UInt64?
     /// The hash of the body, which is what version 0.2 compared for anything but HTML and converted content.
     private(set) var bodyDigest: UInt64 = 0
     private(set) var sketch = TextSketch(bits: 0)
@@ -144,10 +146,16 @@ struct PageReading: Sendable {
             if !rest.text.isEmpty { own = rest }
         }
         let timeless = ComparisonRules.removingAges(from: own)
-        guard visible.hasNavigation || timeless != nil else { return strict }
+        let isDatedAnew = ComparisonRules.readsAgesAnew(in: own)
+        guard visible.hasNavigation || timeless != nil || isDatedAnew else { return strict }
         strictDigest = strict
-        let text = rules.comparable(text: timeless ?? Array(own.text.utf8))
-        return URLFingerprint(text.span).low &+ Self.referencesDigest(of: own, rules)
+        let references = Self.referencesDigest(of: own, rules)
+        func digest(_ text: [UInt8]?) -> UInt64 {
+            let text = rules.comparable(text: text ?? Array(own.text.utf8))
+            return URLFingerprint(text.span).low &+ references
+        }
+        if isDatedAnew { formerDigest = digest(ComparisonRules.removingFormerAges(from: own)) }
+        return digest(timeless)
     }
 
     private static func referencesDigest(of visible: VisibleText, _ rules: ComparisonRules) -> UInt64 {

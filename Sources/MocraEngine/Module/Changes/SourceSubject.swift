@@ -10,10 +10,17 @@ struct SourceSubject: Sendable {
     var name: String?
     /// The name of another entry whose text it shows.
     var shownName: String?
+    /// The version of its entry that it shows, if it says so.
+    var version: Int64?
     /// Its kind of entry, such as a wiki's namespace.
     var group: Int = 0
     /// Whether it lists other entries, and so changes without being named.
     var isList: Bool = false
+}
+
+extension Note<Bool> {
+    /// Whether `announcements` are all entries of a sitemap, and not the latest ones of a feed.
+    static let isWholeSitemap: Note = Note()
 }
 
 extension Note<SourceSubject> {

@@ -185,16 +185,12 @@ final class BlockedItems: Feature {
         throws(StoreError)
     {
         let key: [UInt8] = pass.keys.row(.page, id)
-        guard var page: PageRow = try rows.row(key) else { return }
-        let dueAt: Int64 = page.dueAt
-        rows.schedule(&page, id, at: 0, pass.keys)
-        for kind in [HistoryKeys.Kind.page, .trail, .sketch, .reading, .text, .held] {
-            rows.delete(pass.keys.row(kind, id))
-        }
+        guard let page: PageRow = try rows.row(key) else { return }
+        try rows.forget(page, id, pass)
         guard pass.revisits != nil else { return }
         var blank = PageRow(url: page.url, step: page.step)
         blank.request = page.request
-        rows.schedule(&blank, id, at: dueAt, pass.keys)
+        try rows.filing(host: id.host, pass) { $0.move(&blank, id, to: page.slot) }
         rows.put(key, blank)
     }
 

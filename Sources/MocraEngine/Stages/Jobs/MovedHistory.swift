@@ -115,10 +115,8 @@ extension JobHistory {
             let id = HistoryKeys.ID(host: host, hash: row.id)
             let value: [UInt8]
             switch kind {
-            case .page:
-                let page: PageRow = try checked(try decoded(row))
-                if page.dueAt != 0 { batch.put(HistoryKeys.table, keys.schedule(id, at: page.dueAt), [1]) }
-                value = page.bytes
+            // The first pass builds the schedule.
+            case .page: value = try checked(try decoded(row) as PageRow).bytes
             case .trail: value = try checked(try decoded(row) as PageTrail).bytes
             case .item: value = try checked(try decoded(row) as ItemRow).bytes
             case .sketch: value = (try decoded(row) as SketchRow).bytes
@@ -134,7 +132,7 @@ extension JobHistory {
         var page = stored
         let times = [
             page.triedAt, page.readAt, page.changedAt, page.sentAt, page.goneSince, page.witnessedAt,
-            page.revisit.intervalMs, page.revisit.lastModified,
+            page.revisit.meanGapMs, page.revisit.lastModified,
         ]
         let numbers = [
             page.itemCount, page.unkeyedCount, page.revisit.failures, page.revisit.falseAnnouncements,

@@ -101,8 +101,8 @@ struct HistoryOpening {
             isPartial: own?.wasOvertaken == true || module.taskStep != nil,
             confirmsRemovals: options.history.confirmsRemovals, restoredAt: restore?.openedAt ?? 0,
             writer: tableWriter(of: module, restoredAtMs: incarnation?.restoredAtMs ?? 0))
-        let limits = [configuration.frontier.maxPages, configuration.frontier.maxBytes, options.maxTimeMs]
-        pass.ordersByAge = coverage.isBehind && limits.contains { $0 != nil } && pass.revisits == nil
+        pass.isFirst = lastStamp == 0 && pass.revisits == nil
+        pass.filesByTime = pass.revisits != nil && context.isShard && options.history.commandVersion < 10
         pass.actionRule = actionRule(of: module)
         if module.listsPages { pass.actionLinks = context.actionLinks }
         if let index = context.modules.firstIndex(where: { $0 === module }) {
@@ -112,6 +112,11 @@ struct HistoryOpening {
         pass.markdown = options.outputDirectories.first.map(MarkdownDirectory.init)
         pass.needsAllPages =
             pass.wantsDocuments && (coverage.lacksFiles || module.changes?.writesUnchanged == true)
+        let profile = configuration.frontier.profile
+        pass.linkScope =
+            "\(pass.scope) \(pass.actionRule) \(module.scope.definition) \(profile)"[...].stableHash
+        try await PassPlanner(context: context, store: runStore, options: options)
+            .plan(&pass, isBehind: coverage.isBehind)
         return pass
     }
 

@@ -112,7 +112,11 @@ extension HistorySweeper {
             // A copy must be read again, in case its original goes away.
             page.validators = Validators()
             // The sweep removes its item, within the guard against mass removals.
-            if page.itemCount > 0 { page.goneSince = pass.now }
+            guard page.itemCount > 0 else { return }
+            page.goneSince = pass.now
+            var missing = MissingRow(served: 0, itemCount: page.itemCount)
+            missing.isConfirmed = true
+            if pass.revisits == nil { rows.put(pass.keys.row(.missing, id), missing) }
             return
         }
         (change.item.line, change.item.members) = (line, ChangeItem(line))
@@ -127,6 +131,7 @@ extension HistorySweeper {
         rows.put(pass.keys.row(.sketch, id), SketchRow(change.sketch))
         guard let copy = change.copy else { return }
         (page.itemCount, page.unkeyedCount) = (1, 1)
+        try rows.filing(host: id.host, pass) { filer throws(StoreError) in try filer.file(&page, id) }
         rows.put(pass.keys.row(.text, id), bytes: copy.text.bytes)
     }
 }

@@ -4,6 +4,8 @@ import MocraFastPath
 ///
 /// Errors: `StoreError`, `SinkError` for a Markdown file, or `CancellationError`.
 struct HistorySweeper: Sendable {
+    typealias PageJudge = @Sendable (PageRow, HistoryKeys.ID) -> RemovalMachine.PageVerdict
+
     /// The counts of one host's items by their removal verdict.
     private struct ItemTally {
         var items = 0
@@ -23,21 +25,28 @@ struct HistorySweeper: Sendable {
     /// Queues the pages that have items and that this pass has not come across.
     func recheck() async throws {
         var pages: [(page: PendingRequest, depth: Int)] = []
+        // A page may have been skipped before its sitemap gave it a new date, or failed.
+        let again = !pass.plan.isFull
+        var result = HistoryResult()
         try await forEachHost { host in
-            let sources = try RefreshedSources(of: host, pass)
+            let sources = try RefreshedSources(of: host, pass, isFinal: true)
             try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
-                for (_, row) in rows where row.triedAt < pass.stamp && row.itemCount > 0 {
-                    if sources.vouch(for: row, pass) { continue }
-                    if let page = try RepeatedRequest.pending(for: row, pass, module: module) {
+                for (id, row) in rows where row.triedAt < pass.stamp {
+                    guard row.itemCount > 0 || again && row.revisit.isAnnounced else { continue }
+                    if sources.vouch(for: row, id, pass) {
+                        // A change source has counted its own.
+                        if row.coverage == nil { result.counts.unchanged += row.itemCount }
+                    } else if let page = try RepeatedRequest.pending(for: row, pass, module: module) {
                         pages.append(page)
                     }
                 }
                 if pages.count >= 256 {
-                    _ = try await services.enqueue(exchange(&pages, with: []), again: false)
+                    _ = try await services.enqueue(exchange(&pages, with: []), again: again)
                 }
             }
         }
-        _ = try await services.enqueue(pages, again: false)
+        _ = try await services.enqueue(pages, again: again)
+        if result.counts.unchanged > 0 { try await recrawl.commit(host: "", pass) { [result] _ in result } }
         try await OrphanSweeper(self)?.find()
     }
 
@@ -65,6 +74,53 @@ struct HistorySweeper: Sendable {
         recrawl.setWarnings(warnings.sorted, module: module, of: .remove)
         try await settleDuplicates(refetches: true)
         try await advanceSources()
+    }
+
+    /// Looks for the removals of a continuous crawl, until it is cancelled.
+    func audit() async throws {
+        let minMs = pass.machine.minMs
+        var waitMs = minMs
+        // A confirmation is for what has gone so far, not for later outages.
+        var confirms = recrawl.confirmsRemovals
+        while !pass.isPartial {
+            try await Task.sleep(for: .milliseconds(waitMs))
+            let startedAt = LoopInstant.now()
+            try await releaseHeldChanges(heldUntil: pass.now - minMs)
+            try await OrphanSweeper(self)?.find()
+            try await remove(isComplete: true, confirms: exchange(&confirms, with: false))
+            // A large history gets at most 2 % of a core.
+            waitMs = max(minMs, 50 * Int64(startedAt.milliseconds(to: .now())))
+        }
+    }
+
+    /// Call it after `remove`.
+    func endCompletePass() async throws {
+        guard let schedule = pass.schedule else { return }
+        try await ScheduleUpkeep(sweeper: self, schedule: schedule).putOffUnusable()
+        let hasAll = await hasFetchedAll()
+        schedule.update { [pass] state in
+            state.row.hasKeptLinks = hasAll && !pass.plan.hasBacklog
+            guard pass.wantsDocuments, pass.plan.isFull, hasAll else { return }
+            state.row.fullPassAt = pass.stamp
+            state.row.fullScope = pass.linkScope
+        }
+    }
+
+    /// Call it once the lanes have closed.
+    func endLimitedPass() async throws {
+        guard pass.revisits == nil, !pass.isPartial, let schedule = pass.schedule else { return }
+        try await releaseHeldChanges()
+        try await ConfirmedRemovals(sweeper: self).remove()
+        try await settleDuplicates(refetches: false)
+        try await ScheduleUpkeep(sweeper: self, schedule: schedule).putOffUnusable()
+        var queue = CarriedQueue(self)
+        try await queue?.takeQueue()
+    }
+
+    /// Whether no budget or block has left URLs unfetched.
+    func hasFetchedAll() async -> Bool {
+        let skips = await services.progress().skips
+        return [.budget, .blocked, .withdrawn].allSatisfy { skips[$0, default: 0] == 0 }
     }
 
     /// Lets copies take over the content of pages whose change or removal has been written.
@@ -99,9 +155,18 @@ struct HistorySweeper: Sendable {
             warnings.add(.removalsWithheld(count, host: name, example: machine.example))
         }
         warnings.add(.removalsPostponed(tally.postponed, host: name, example: machine.example))
-        if tally.hasEdits { try await editItems(of: host, named: name, machine, removes: !isWithheld) }
-        try await editPages(
-            of: host, named: name, machine, hasRemoved: !isWithheld, hasSuspects: tally.suspects > 0)
+        if tally.hasEdits {
+            try await pass.reader.forEachChunk(.item, of: host, as: ItemRow.self) {
+                try await edit($0, named: name, machine, removes: !isWithheld)
+            }
+        }
+        let verdict: PageJudge = { [hasSuspects = tally.suspects > 0] in
+            machine.verdict($0, $1, hasRemoved: !isWithheld, hasSuspects: hasSuspects)
+        }
+        try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
+            let ids = rows.filter { verdict($0.row, $0.id) != .keep }.map { $0.id }
+            try await edit(pages: ids, named: name, machine, verdict)
+        }
     }
 
     private func count(_ item: ItemRow, of host: UInt64, _ machine: RemovalMachine, _ tally: inout ItemTally)
@@ -110,9 +175,10 @@ struct HistorySweeper: Sendable {
         let page = try page(of: item, host, machine)
         let verdict = machine.verdict(item, page: page)
         // Pages outside a narrower scope say nothing about the site's health.
+        let id = HistoryKeys.ID(host: host, hash: item.page)
         let isUntried =
             pass.module.listsPages && pass.revisits == nil
-            && page.map { $0.triedAt < pass.stamp && !machine.sources.vouch(for: $0, pass) } == true
+            && page.map { $0.triedAt < pass.stamp && !machine.sources.vouch(for: $0, id, pass) } == true
         if item.kind != .removed, !isUntried { tally.items += 1 }
         if verdict != .keep { tally.hasEdits = true }
         if verdict == .remove {
@@ -123,23 +189,23 @@ struct HistorySweeper: Sendable {
         if machine.isPostponed(item, page: page) { tally.postponed += 1 }
     }
 
-    private func editItems(of host: UInt64, named name: String, _ machine: RemovalMachine, removes: Bool)
-        async throws
-    {
-        try await pass.reader.forEachChunk(.item, of: host, as: ItemRow.self) { rows in
-            let due = try rows.filter {
-                machine.verdict($0.row, page: try page(of: $0.row, host, machine)) != .keep
-            }
-            let named = removes ? try await removeFiles(of: due, machine) : [:]
-            for (step, items) in Dictionary(grouping: due, by: { $0.row.step }) {
-                let (ids, index) = (items.map { $0.id }, pass.module.nodeIndex(NodeKey(step)) ?? 0)
-                try await recrawl.commit(host: name, step: index, pass) { rows throws(StoreError) in
-                    var result = HistoryResult()
-                    for id in ids {
-                        try Self.edit(item: id, machine, removes: removes, json: named[id], rows, &result)
-                    }
-                    return result
+    /// Applies the removal verdicts of some of a host's items.
+    func edit(
+        _ rows: [(id: HistoryKeys.ID, row: ItemRow)], named name: String, _ machine: RemovalMachine,
+        removes: Bool
+    ) async throws {
+        let due = try rows.filter {
+            machine.verdict($0.row, page: try page(of: $0.row, $0.id.host, machine)) != .keep
+        }
+        let named = removes ? try await removeFiles(of: due, machine) : [:]
+        for (step, items) in Dictionary(grouping: due, by: { $0.row.step }) {
+            let (ids, index) = (items.map { $0.id }, pass.module.nodeIndex(NodeKey(step)) ?? 0)
+            try await recrawl.commit(host: name, step: index, pass) { rows throws(StoreError) in
+                var result = HistoryResult()
+                for id in ids {
+                    try Self.edit(item: id, machine, removes: removes, json: named[id], rows, &result)
                 }
+                return result
             }
         }
     }
@@ -192,41 +258,38 @@ struct HistorySweeper: Sendable {
         rows.put(key, item)
     }
 
-    private func editPages(
-        of host: UInt64, named name: String, _ machine: RemovalMachine, hasRemoved: Bool, hasSuspects: Bool
-    ) async throws {
-        let verdict: @Sendable (PageRow, HistoryKeys.ID) -> RemovalMachine.PageVerdict = {
-            machine.verdict($0, $1, hasRemoved: hasRemoved, hasSuspects: hasSuspects)
-        }
-        try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
-            let ids = rows.filter { verdict($0.row, $0.id) != .keep }.map { $0.id }
-            guard !ids.isEmpty else { return }
-            try await recrawl.commit(host: name, pass) { [pass] rows throws(StoreError) in
-                for id in ids {
-                    let key = pass.keys.row(.page, id)
-                    guard var page: PageRow = try rows.row(key) else { continue }
-                    switch verdict(page, id) {
-                    case .keep: continue
-                    case .forget:
-                        rows.schedule(&page, id, at: 0, pass.keys)
-                        rows.delete(pass.keys.row(.trail, id))
-                        rows.delete(pass.keys.row(.sketch, id))
-                        rows.delete(pass.keys.row(.reading, id))
-                        if pass.keepsTexts { rows.delete(pass.keys.row(.text, id)) }
-                        rows.delete(key)
-                        continue
-                    // A response that came after the survey has not been considered for the items.
-                    case .empty where page.readAt >= machine.now && pass.revisits != nil: continue
-                    case .empty: (page.itemCount, page.unkeyedCount) = (0, 0)
-                    case .witness:
-                        page.witnessedAt = pass.now
-                        page.expedite(id, at: pass.now, pass, rows)
-                    case .expedite: page.expedite(id, at: pass.now, pass, rows)
-                    }
-                    rows.put(key, page)
+    /// Applies the verdicts of some of a host's pages.
+    func edit(
+        pages ids: [HistoryKeys.ID], named name: String, _ machine: RemovalMachine,
+        _ verdict: @escaping PageJudge
+    )
+        async throws
+    {
+        guard let host = ids.first?.host else { return }
+        try await recrawl.commit(host: name, pass) { [pass] rows throws(StoreError) in
+            var filer = try PageFiler(host: host, pass, rows)
+            for id in ids {
+                let key = pass.keys.row(.page, id)
+                guard var page: PageRow = try rows.row(key) else { continue }
+                switch verdict(page, id) {
+                case .keep: continue
+                case .forget:
+                    filer.forget(page, id)
+                    continue
+                // A response that came after the survey has not been considered for the items.
+                case .empty where page.readAt >= machine.now && pass.revisits != nil: continue
+                case .empty:
+                    (page.itemCount, page.unkeyedCount) = (0, 0)
+                    try filer.file(&page, id)
+                case .witness:
+                    page.witnessedAt = pass.now
+                    filer.expedite(&page, id)
+                case .expedite: filer.expedite(&page, id)
                 }
-                return HistoryResult()
+                rows.put(key, page)
             }
+            try filer.save()
+            return HistoryResult()
         }
     }
 

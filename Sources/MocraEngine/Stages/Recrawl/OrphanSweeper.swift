@@ -117,7 +117,9 @@ struct OrphanSweeper: Sendable {
         guard known == nil,
             var page = found.source.pageRow(readAt: min(found.createdMs, pass.stamp - 1), pass)
         else { return }
-        if pass.revisits != nil { rows.schedule(&page, found.source.page, at: pass.now, pass.keys) }
+        try rows.filing(host: found.source.page.host, pass) {
+            $0.move(&page, found.source.page, to: ScheduleSlot(grade: ScheduleSlot.due, time: pass.now))
+        }
         rows.put(pageKey, page)
     }
 

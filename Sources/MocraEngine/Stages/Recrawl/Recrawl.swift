@@ -24,6 +24,8 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
     private let writers: [HistoryWriter]
     private let counts: Mutex<[Int: ChangeCounts]>
     private let replayed: [ReplayedLinks]
+    /// By host, how many of its closed patterns this process has stored.
+    private let keptTraps: SharedRecentTable<Int> = SharedRecentTable(generationMax: 1 << 12)
     private let openingWarnings: [CrawlWarning]
     private let lostFiles: [CrawlWarning]
     /// The warnings of the latest sweep, by module and stage.
@@ -71,11 +73,21 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
                 return page?.itemCount ?? 0 > 0
             }
         }
-        guard passes.contains(where: { $0?.ordersByAge == true }) else { return }
-        context.changeLinkOrdering {
-            $0.defaultPriority = { page in
-                passes[page.moduleIndex].flatMap { $0.ordersByAge ? $0.priority(of: page) : nil } ?? 0
+        context.changeLinkOrdering { Self.order(&$0, passes) }
+    }
+
+    private static func order(_ ordering: inout LinkOrdering, _ passes: [HistoryPass?]) {
+        let scheduled = passes.map { $0?.plan.isScheduled == true ? $0 : nil }
+        if scheduled.contains(where: { $0?.isFed == false }) {
+            ordering.defaultPriority = { page in
+                scheduled[page.moduleIndex].flatMap { $0.isFed ? nil : $0.priority(of: page) } ?? 0
             }
+        }
+        guard scheduled.contains(where: { $0?.isFed == true }), let other = ordering.annotatedPriority else {
+            return
+        }
+        ordering.annotatedPriority = {
+            $0.notes[RepeatedRequest.note] == LinkChoice.mark ? LinkChoice.markedPriority : other($0)
         }
     }
 
@@ -86,6 +98,8 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
         pipeline.document.append(self)
         pipeline.verdict.append(self)
         refresh?.addStages(to: pipeline)
+        guard passes.contains(where: { $0?.isFirst == false }) else { return }
+        pipeline.turn = RecrawlTurn(passes, context, next: pipeline.turn)
     }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
@@ -94,7 +108,7 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
         if pass.keepsTexts, !pass.isPartial {
             attempt.notes[.copyJudge] = CopyRules(context, module: attempt.module, KeptHistory(pass: pass))
         }
-        guard response.isHTML else { return .next }
+        guard response.isHTML, !pass.isFirst else { return .next }
         let page: PendingRequest = attempt.entry.payload
         let key: [UInt8] = pass.keys.row(.reading, pass.id(of: page.request, step: page.nodeIndex))
         // A row that cannot be read is replaced after the page has been read again.
@@ -121,23 +135,23 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
     }
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
-        let (page, depth) = (attempt.entry.payload, attempt.entry.depth)
+        let page = attempt.entry.payload
         guard let pass = passes[page.moduleIndex] else { return verdict }
         // A continuous crawl schedules its failed pages itself.
         if pass.revisits != nil { attempt.mayRetryLater = false }
-        var visit: PageVisit
-        switch verdict {
-        case .filter(.unchanged): return verdict
-        // The redirect's target continues the input.
-        case .commit where pass.module.isList && attempt.next != nil: return verdict
-        case .commit where page.fallsBackFor == 0: visit = compare(attempt, pass)
-        case .deadLetter: visit = PageVisit(.failed, of: page, depth: depth, pass)
-        case .filter where attempt.gaps.doubts != 0: visit = PageVisit(.failed, of: page, depth: depth, pass)
-        case .filter where !pass.module.listsPages || RepeatedRequest.dueTime(of: page) != nil:
-            visit = PageVisit(.refused, of: page, depth: depth, pass)
-        default: return verdict
+        if case .filter(.trap) = verdict { keepTraps(of: attempt, pass) }
+        guard var visit = visit(of: attempt, verdict, pass) else {
+            if case .filter = verdict { noteEnd(of: attempt, nil, pass) }
+            return verdict
         }
+        visit.isFetched =
+            attempt.entry.starts > 0 && !pass.module.nodes[page.nodeIndex].traits.contains(.readsRobots)
+        visit.weight = context.weight(of: page.request.url)
         do throws(StoreError) {
+            if case .commit = verdict, pass.plan.isScheduled, pass.isFed {
+                let marksLinks = context.plan.configuration.frontier.ranksLinks
+                try LinkChoice(visit: visit, pass: pass).apply(to: &attempt.output, marksLinks: marksLinks)
+            }
             let mayLoseFile = pass.wantsDocuments && pass.markdown != nil && !visit.items.isEmpty
             if visit.replacement != nil || mayLoseFile, try accepts(visit, pass) {
                 attempt.writes.append(Self.updateFiles(of: visit, pass))
@@ -150,14 +164,63 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
         } catch {
             return .failRun(.store(error))
         }
-        // By now the seeds and their redirects have set the scope, and the origins that get credentials.
-        if pass.ordersByAge, pass.module.listsPages, attempt.next == nil,
-            let catchUp = sweep.takeCatchUp(module: page.moduleIndex)
-        {
-            attempt.writes.append(catchUp)
-        }
         attempt.changes.append(change(recording: visit, pass))
+        noteEnd(of: attempt, visit, pass)
         return verdict
+    }
+
+    /// Nil if the attempt says nothing about its page.
+    private func visit(of attempt: Attempt, _ verdict: Verdict, _ pass: HistoryPass) -> PageVisit? {
+        let (page, depth) = (attempt.entry.payload, attempt.entry.depth)
+        switch verdict {
+        case .filter(.unchanged): return nil
+        // The page keeps its place in the schedule.
+        case .filter(.budget) where pass.plan.isScheduled && pass.isFed: return nil
+        // The redirect's target continues the input.
+        case .commit where pass.module.isList && attempt.next != nil: return nil
+        case .commit where page.fallsBackFor == 0: return compare(attempt, pass)
+        case .deadLetter: return PageVisit(.failed, of: page, depth: depth, pass)
+        case .filter where attempt.gaps.doubts != 0: return PageVisit(.failed, of: page, depth: depth, pass)
+        case .filter where !pass.module.listsPages || pass.isFed || RepeatedRequest.dueTime(of: page) != nil:
+            return PageVisit(.refused, of: page, depth: depth, pass)
+        default: return nil
+        }
+    }
+
+    /// Tells the schedule that a page has ended, once its commit has filed it again.
+    private func noteEnd(of attempt: Attempt, _ visit: PageVisit?, _ pass: HistoryPass) {
+        guard let schedule = pass.schedule, pass.isFed || pass.plan.isScheduled else { return }
+        let page = attempt.entry.payload
+        let queued = attempt.host.update { $0.dueCount }
+        let (bytes, isFetched, begins) = (
+            attempt.record.wireBytes, visit?.isFetched == true, attempt.next == nil
+        )
+        guard let id = visit?.id else {
+            let id = pass.id(of: page.request, step: page.nodeIndex)
+            // A link that was skipped says nothing about the request that the feeder has queued.
+            let isOwn = RepeatedRequest.dueTime(of: page) != nil
+            return schedule.ended(id, isOwn ? .passed : .skipped, queued: queued, at: pass.now)
+        }
+        attempt.changes.append { _, _ in
+            schedule.ended(id, isFetched ? .fetched(bytes: bytes) : .refused, queued: queued, at: pass.now)
+            if begins, isFetched { schedule.update { $0.hasBegun = true } }
+        }
+    }
+
+    /// Stores the URL patterns that the host's trap guard has closed, for later passes.
+    private func keepTraps(of attempt: Attempt, _ pass: HistoryPass) {
+        let shapes = attempt.host.update { $0.closedShapes }
+        let host = KeyLayout.sharded.hostKey(of: attempt.url)
+        guard keptTraps.update(host, default: 0, { exchange(&$0, with: shapes.count) }) != shapes.count else {
+            return
+        }
+        attempt.changes.append(
+            change(host: attempt.url.host, step: 0, pass) { rows throws(StoreError) in
+                try rows.filing(host: host, pass) {
+                    $0.site.closedShapes = Array(Set($0.site.closedShapes + shapes).sorted().prefix(256))
+                }
+                return HistoryResult()
+            })
     }
 
     /// Whether the visit's commit will accept its content. A file must be written before that commit, because
@@ -273,6 +336,9 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
         return { [self] batch, effects throws(StoreError) in
             let rows = writers[partition]
             let result = try rows.change(&batch) { () throws(StoreError) in try edit(rows) }
+            if let row = pass.schedule?.apply(rows, result, stores: rows.isFirstInBatch) {
+                try rows.change(&batch) { rows.put(pass.keys.scheduleRow, bytes: row.bytes) }
+            }
             effects.warnings += result.warnings
             effects.droppedCount += result.droppedCount
             if result.counts != ChangeCounts() {
@@ -307,7 +373,12 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
 
     func report(to progress: inout RunProgress) {
         var total = counts.withLock { $0.values.reduce(into: ChangeCounts()) { $0.add($1) } }
-        total.overdue = max(0, min(total.overdue, progress.ledger.queued + progress.ledger.leased))
+        total.overdue = 0
+        for case let pass? in passes where total != ChangeCounts() {
+            guard let schedule = pass.schedule else { continue }
+            if pass.revisits != nil { total.overdue += schedule.update { $0.queue.count } }
+            total.freshness = (total.freshness ?? ChangeCounts.Freshness()) + schedule.figures(at: pass.now)
+        }
         progress.changes = total
         progress.counters.warnings.add(contentsOf: openingWarnings)
         if total.notModified > 0 { progress.counters.warnings.add(contentsOf: lostFiles) }

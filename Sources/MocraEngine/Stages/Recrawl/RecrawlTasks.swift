@@ -20,7 +20,7 @@ package struct SweepOrder: Codable, Sendable, Equatable {
     }
 }
 
-/// The background work of a run that tracks changes: the stages that end a pass, and continuous revisits.
+/// The background work of a run that tracks changes: the feeding of known pages, and what ends a pass.
 ///
 /// Isolation: any thread.
 final class RecrawlTasks: Sendable {
@@ -31,7 +31,10 @@ final class RecrawlTasks: Sendable {
         var tasks: [Task<Void, Never>] = []
         /// Never released, so only a stop or a limit ends a continuous crawl.
         var revisitHold: RunHold?
-        var caughtUp: Set<Int> = []
+        /// By module, what keeps the run open until a limited pass's schedule is empty.
+        var feederHolds: [Int: RunHold] = [:]
+        /// Those of all modules, also for a continuous or partial pass.
+        var allSweepers: [HistorySweeper] = []
         var isRunningStage = false
         var results: [SweepOrder.Stage: Bool] = [:]
     }
@@ -46,18 +49,34 @@ final class RecrawlTasks: Sendable {
         for case (let module, let pass?) in recrawl.passes.enumerated() {
             let sweeper = HistorySweeper(
                 recrawl: recrawl, pass: pass, module: module, services: services)
-            guard let machine = pass.revisits else {
-                if !pass.isPartial { sweepers.append(sweeper) }
-                continue
+            state.withLock { $0.allSweepers.append(sweeper) }
+            if pass.revisits == nil, !pass.isPartial { sweepers.append(sweeper) }
+            guard pass.isFed, context.startsWork, let schedule = pass.schedule else { continue }
+            state.withLock { state in
+                if pass.revisits == nil {
+                    state.feederHolds[module] = context.hold()
+                } else {
+                    state.revisitHold = state.revisitHold ?? context.hold()
+                }
             }
-            guard context.startsWork else { continue }
-            state.withLock { $0.revisitHold = $0.revisitHold ?? context.hold() }
-            let feeder = RevisitFeeder(sweeper: sweeper, machine: machine)
-            tasks.append(Task { await context.failing { try await feeder.feed() } })
-            tasks.append(Task { await context.failing { try await feeder.audit() } })
+            tasks.append(Task { await context.failing { try await self.feed(sweeper, schedule) } })
+            guard pass.revisits != nil else { continue }
+            tasks.append(Task { await context.failing { try await sweeper.audit() } })
         }
         state.withLock { [sweepers, tasks] in ($0.sweepers, $0.context, $0.tasks) = (sweepers, context, tasks)
         }
+    }
+
+    private func feed(_ sweeper: HistorySweeper, _ schedule: Schedule) async throws {
+        try await sweeper.recrawl.store.waitForStart()
+        let isIdle: @Sendable () -> Bool = {
+            let count = self.state.withLock { $0.feederHolds.count + ($0.revisitHold == nil ? 0 : 1) }
+            return sweeper.context.isIdle(apartFromHolds: count)
+        }
+        var feeder = RevisitFeeder(sweeper, schedule)
+        guard sweeper.pass.revisits == nil else { return try await feeder.feedForever(isIdle: isIdle) }
+        try await feeder.feedPass(isIdle: isIdle)
+        state.withLock { $0.feederHolds.removeValue(forKey: sweeper.module) }?.release()
     }
 
     /// Nil for a continuous or partial pass, and after the end.
@@ -65,33 +84,23 @@ final class RecrawlTasks: Sendable {
         state.withLock { $0.sweepers?.first { $0.module == module } }
     }
 
-    /// Returns the work that queues a module's longest unseen pages, the first time that it is called.
-    func takeCatchUp(module: Int) -> Attempt.Write? {
-        guard state.withLock({ $0.caughtUp.insert(module).inserted }), let sweeper = sweeper(module: module)
-        else { return nil }
-        return {
-            // Unstructured, so that the scan leaves the page's loop.
-            await Task { await sweeper.context.failing { try await UnseenPages(sweeper: sweeper).queue() } }
-                .value
-            return nil
-        }
-    }
-
-    /// Cancels the tasks and waits for them. If a limit stopped the run, also emits the held changes.
+    /// Cancels the tasks and waits for them. If a limit stopped the run, also does what ends a pass.
     func stop() async {
         let (tasks, sweepers, context) = state.withLock { state in
-            (exchange(&state.tasks, with: []), state.sweepers.take(), state.context.take())
+            state.sweepers = nil
+            return (
+                exchange(&state.tasks, with: []), exchange(&state.allSweepers, with: []), state.context.take()
+            )
         }
         for task in tasks { task.cancel() }
         for task in tasks { await task.value }
-        // A crawl with a limit may never get to the end of a pass.
-        guard let context, context.hasReachedLimit else { return }
-        for sweeper in sweepers ?? [] {
-            await context.failing {
-                try await sweeper.releaseHeldChanges()
-                try await sweeper.settleDuplicates(refetches: false)
-                try await UnseenPages(sweeper: sweeper).rememberQueue()
-            }
+        guard let context else { return }
+        for sweeper in sweepers {
+            // A crawl with a limit may never get to the end of a pass.
+            if context.hasReachedLimit { await context.failing { try await sweeper.endLimitedPass() } }
+            // Its counts are estimates, and a shard that is being handed over can write no more.
+            var writer = BulkWriter(sweeper.pass, sweeper.recrawl.store)
+            try? await writer.flush()
         }
     }
 
@@ -146,6 +155,7 @@ final class RecrawlTasks: Sendable {
                 if sweeper.pass.wantsDocuments { try await sweeper.releaseHeldChanges() }
                 try await sweeper.remove(
                     isComplete: order.isComplete, confirms: sweeper.recrawl.confirmsRemovals)
+                try await sweeper.endCompletePass()
             }
         }
         return isComplete

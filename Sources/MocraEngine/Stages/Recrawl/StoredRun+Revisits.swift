@@ -12,10 +12,14 @@ extension StoredRun {
             if found == nil { found = try reader.page(HistoryPass.id(of: Request(url), step: nil)) }
             guard let page = found else { return [] }
             func time(_ ms: Int64) -> WallClockInstant? { ms == 0 ? nil : WallClockInstant(milliseconds: ms) }
+            let row: ScheduleRow? = try reader.row(keys.scheduleRow)
+            // The intervals of passes only rank the pages.
+            let due = row?.revisit.flatMap { page.slot?.dueTime(RevisitMachine($0)) }
+            let isByTime = row == nil && page.slot?.grade == ScheduleSlot.due
             return [
                 ("last_change", "last change", time(page.changedAt)),
                 ("gone_since", "gone since", time(page.goneSince)),
-                ("next_visit", "next visit", time(page.dueAt)),
+                ("next_visit", "next visit", time(isByTime ? page.dueAt : due ?? 0)),
             ]
         }
     }

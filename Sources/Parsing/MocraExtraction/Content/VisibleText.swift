@@ -27,6 +27,15 @@ package struct VisibleText: Sendable {
         package let hasMenu: Bool
     }
 
+    /// A `time` element with a `datetime`.
+    package struct Time: Sendable {
+        /// Its bytes in the page's text. They may begin with a space.
+        package var range: Range<Int>
+        package var text: String = ""
+        package let value: String
+    }
+
+    package let times: [Time]
     /// With white space collapsed.
     package let text: String
     /// The targets of links, the sources and labels of images, and other marks beside the text, one a line.
@@ -50,6 +59,11 @@ package struct VisibleText: Sendable {
             Block(
                 text: reader.text[range], hasCode: parts.hasCode, hasLink: parts.hasLink,
                 isControl: !parts.hasProse, hasMenu: parts.hasMenu)
+        }
+        times = reader.times.filter { !$0.range.isEmpty }.map {
+            Time(
+                range: $0.range, text: String(decoding: reader.text[$0.range], as: UTF8.self), value: $0.value
+            )
         }
         media = reader.media
         hasPasswordField = reader.hasPasswordField
@@ -152,6 +166,9 @@ private struct RegionReader {
     private(set) var blocks: [(range: Range<Int>, parts: BlockParts)] = []
     private var parts: BlockParts = BlockParts()
     private(set) var media: [String] = []
+    private(set) var times: [VisibleText.Time] = []
+    /// The element of the last of them.
+    private var timeNode: UInt32 = .max
     private(set) var hasPasswordField: Bool = false
     private(set) var hasNavigation: Bool = false
 
@@ -236,6 +253,10 @@ private struct RegionReader {
             let before = text.count
             document.collect(node, &text)
             bytesLeft -= text.count - before
+            if let time = times.last, node.parent == timeNode || document.node(node.parent).parent == timeNode
+            {
+                times[times.count - 1].range = time.range.lowerBound..<text.count
+            }
             if text.count > before, !isInControl[Int(node.parent)] { parts.hasProse = true }
             if isBetweenBlocks, text.count > before {
                 (placeCount, isBetweenBlocks) = (placeCount + 1, false)
@@ -259,6 +280,11 @@ private struct RegionReader {
             references.append(name)
             media.append(name)
             if let label = document.attribute("alt", of: number) { references.append(label) }
+        } else if element == MOCRA_HTML_OTHER, let value = document.attribute("datetime", of: number),
+            HTMLNode(document: document, number: number).name == "time"
+        {
+            times.append(VisibleText.Time(range: text.count..<text.count, value: value))
+            timeNode = number
         } else if element == MOCRA_HTML_INPUT, let type = document.attribute("type", of: number) {
             if type == "password" { hasPasswordField = true }
             if type == "submit" || type == "button", let label = document.attribute("value", of: number) {

@@ -274,6 +274,9 @@ package struct HostMachine: Sendable {
         return waiting
     }
 
+    /// As `waitingCount`, without the postponed ones.
+    package var dueCount: Int { waitingCount - delayed.count }
+
     /// The minimum time to drain its queues at the current delay, or 0 while it fails. Units: milliseconds.
     /// Complexity: O(origins).
     var waitMs: Int { politeness.isPaced && trouble == nil ? waitingCount * politeness.distanceMs : 0 }

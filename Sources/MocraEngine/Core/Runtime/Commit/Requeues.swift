@@ -13,8 +13,11 @@ struct Requeues: Sendable {
     let durable: DurableRun
 
     /// Admits URLs. With `isAgain`, settled URLs are queued again.
-    func add(_ found: [FoundCandidate], known: Int, isAgain: Bool) async throws(StoreError)
-        -> FrontierStore.Admission
+    ///
+    /// - Parameter copiesQueued: Whether one that is still queued then gets a second request, which may have
+    ///   another priority.
+    func add(_ found: [FoundCandidate], known: Int, isAgain: Bool, copiesQueued: Bool = false)
+        async throws(StoreError) -> FrontierStore.Admission
     {
         guard isAgain else {
             return try await durable.commit { _, _, transaction in
@@ -26,7 +29,13 @@ struct Requeues: Sendable {
             let admission = try await durable.commit(to: owner) {
                 frontier, batch, transaction throws(StoreError) in
                 for (candidate, refusal) in found {
-                    _ = try frontier.admitAgain(candidate, refusal, &batch, &transaction.admission)
+                    guard try !frontier.admitAgain(candidate, refusal, &batch, &transaction.admission),
+                        copiesQueued
+                    else { continue }
+                    var copy = candidate
+                    copy.identity = nil
+                    copy.payload.request.dontFilter = true
+                    transaction.effects.found.append((copy, refusal))
                 }
             }.admission
             total.newCount += admission.newCount

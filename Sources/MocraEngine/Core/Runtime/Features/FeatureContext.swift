@@ -70,6 +70,17 @@ package final class FeatureContext: Sendable {
             || context.durable?.frontier.absent.isEmpty == false
     }
 
+    /// Whether the run or shard has no outstanding work but this many holds.
+    package func isIdle(apartFromHolds count: Int) -> Bool {
+        // A shard stays open until its coordinator ends it.
+        context.coordinator.load.outstanding <= count + (isShard ? 1 : 0)
+    }
+
+    /// The weight of a URL's domain, where a seed without a rank has 1. Nil if all hosts are equal.
+    package func weight(of url: WebURL) -> Double? {
+        politeness.weights.map { Double($0[url.domainKey].weight / DomainWeights.seedWeight) }
+    }
+
     /// How the run has ended. For `Feature.stop` only.
     package func end() async -> RunCoordinator.End { await context.coordinator.waitForEnd() }
 

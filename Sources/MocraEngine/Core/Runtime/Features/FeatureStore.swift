@@ -75,16 +75,21 @@ package struct FeatureStore: Sendable {
     /// Returns once the commits that nothing waits for are written.
     package func flush() async { _ = await durable.counts() }
 
-    /// Visits the queued URLs until `visit` returns false.
-    package func forEachQueued(_ visit: (FrontierRow) -> Bool) throws {
-        var wantsMore = true
-        try QueueReport(frontier: durable.frontier).scan(nil, 0...UInt64.max) { _, value throws(RowError) in
-            wantsMore = visit(try FrontierRow(value))
-            return wantsMore
+    /// Visits the queued URLs of a range of host keys, each host's in the order of their turns.
+    package func forEachQueued(onHosts hosts: ClosedRange<UInt64>, _ visit: (FrontierRow) throws -> Void)
+        throws
+    {
+        var failure: (any Error)?
+        try QueueReport(frontier: durable.frontier).scan(nil, hosts) { _, value throws(RowError) in
+            let row = try FrontierRow(value)
+            do { try visit(row) } catch { failure = error }
+            return failure == nil
         }
-        guard wantsMore, durable.frontier.seen.layout == .indexed else { return }
-        try SmallHosts.forEach(in: durable.frontier.store) { small in
-            try small.links.indices.allSatisfy { visit(try small.row(at: $0)) }
+        if let failure { throw failure }
+        guard durable.frontier.seen.layout == .indexed else { return }
+        try SmallHosts.forEach(hosts, in: durable.frontier.store) { small in
+            for index in small.links.indices { try visit(try small.row(at: index)) }
+            return true
         }
     }
 }

@@ -30,9 +30,35 @@ package struct RunServices: Sendable {
     package func enqueue(_ pages: [(page: PendingRequest, depth: Int)], again: Bool) async throws(StoreError)
         -> Int
     {
-        guard !pages.isEmpty, let durable = context.durable else { return 0 }
-        let found = await lanes[0].run { $0.additions.admissible(pages) }
-        return found.isEmpty ? 0 : try await durable.requeues.add(found, known: 0, isAgain: again).newCount
+        try await add(pages, again: again).newCount
+    }
+
+    /// As `enqueue` without `again`. Returns for each page whether the scope and the limits allow it.
+    package func admit(_ pages: [(page: PendingRequest, depth: Int)]) async throws(StoreError) -> [Bool] {
+        try await add(pages, again: false).isAllowed
+    }
+
+    /// As `admit`, also for pages that this run has fetched before.
+    ///
+    /// - Parameter copiesQueued: Whether a page that is still queued gets a second request.
+    package func requeue(_ pages: [(page: PendingRequest, depth: Int)], copiesQueued: Bool)
+        async throws(StoreError) -> [Bool]
+    {
+        try await add(pages, again: true, copiesQueued: copiesQueued).isAllowed
+    }
+
+    private func add(_ pages: [(page: PendingRequest, depth: Int)], again: Bool, copiesQueued: Bool = false)
+        async throws(StoreError) -> (isAllowed: [Bool], newCount: Int)
+    {
+        guard !pages.isEmpty, let durable = context.durable else { return (pages.map { _ in false }, 0) }
+        let judged = await lanes[0].run { $0.additions.judged(pages) }
+        let found = judged.filter { $0.refusal == nil }
+        let count =
+            found.isEmpty
+            ? 0
+            : try await durable.requeues.add(found, known: 0, isAgain: again, copiesQueued: copiesQueued)
+                .newCount
+        return (judged.map { $0.refusal == nil }, count)
     }
 
     /// Refuses every queued URL, now and from now on.

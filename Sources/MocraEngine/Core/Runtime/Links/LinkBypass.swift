@@ -21,8 +21,8 @@ struct LinkBypass: Sendable {
         let module = context.modules[page.module]
         // Stores of earlier formats have no batches, and links to an absent store shard are parked singly.
         return isPossible && frontier.seen.layout == .indexed && frontier.absent.isEmpty
-            // A stream's tasks have deadlines, and a continuous recrawl has due times.
-            && !context.plan.isStanding && module.changes?.revisit == nil
+            // A stream's tasks have deadlines.
+            && !context.plan.isStanding
             // The trap guard wants to hear which links of a repetitive page are new.
             && page.onDiscovery == nil
             && module.hasOrdinaryLinks(step: page.page.nodeIndex)

@@ -138,6 +138,14 @@ package struct RunMetrics {
             "mocra_revisits_overdue", .gauge,
             "Pages of continuous runs that are due and wait for their host.",
             Double(runs.reduce(0) { $0 + ($1.changes?.overdue ?? 0) }))
+        let freshness = runs.compactMap { $0.changes?.freshness }.reduce(ChangeCounts.Freshness(), +)
+        writer.family("mocra_recrawl_pages", .gauge, "Pages that active recrawls have fetched, by kind.")
+        writer.sample(freshness.refreshed, ["kind": "refreshed"])
+        writer.sample(freshness.new, ["kind": "new"])
+        writer.single(
+            "mocra_recrawl_stale_ratio", .gauge,
+            "Estimated share of the active recrawls' pages that have changed since their last visit.",
+            Double(freshness.stale) / Double(max(1, freshness.pages)))
         writer.family("mocra_runs_limited", .gauge, "Active runs, by what limits their speed.")
         for cause in Bottleneck.allCases where cause.kind == cause {
             writer.sample(runs.count { $0.bottleneck?.kind == cause }, ["by": cause.key])

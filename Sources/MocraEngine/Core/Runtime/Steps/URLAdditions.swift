@@ -16,11 +16,15 @@ final class URLAdditions {
 
     /// Returns the pages that the run's scope and limits allow.
     func admissible(_ pages: [(page: PendingRequest, depth: Int)]) -> [FrontierStore.Found] {
+        judged(pages).filter { $0.refusal == nil }
+    }
+
+    /// Returns each page with the reason for which the run's scope or limits refuse it.
+    func judged(_ pages: [(page: PendingRequest, depth: Int)]) -> [FrontierStore.Found] {
         let builder = CandidateBuilder(context, filtersOnlyLane: nil)
         return queue.frontier.admission.withRefusals(
             pages.map { builder.candidate($0.page, depth: $0.depth) }
         )
-        .filter { $0.refusal == nil }
     }
 
     /// Queues an operator's URLs as seeds. Nil for an in-memory run.

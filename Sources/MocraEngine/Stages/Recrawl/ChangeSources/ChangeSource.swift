@@ -30,14 +30,14 @@ struct SourceFault: Error {
     static let tooLong: SourceFault = SourceFault("is longer than is worth reading")
 }
 
-/// How far a change source has been read.
+/// How far a change source has been read. A cache may have kept the list, so only what it lists counts.
 struct SourcePosition: Sendable {
-    /// By the server's clock, in milliseconds since 1970.
+    /// By the server's clock, in milliseconds since 1970. It only times the full passes.
     var time: Int64
-    /// The highest id of an entry, if the source numbers them.
+    /// The highest id of an entry.
     var lastID: Int = 0
-    /// The hashes of the last changes before `time`, which the next reading gets again.
-    var seen: [UInt64] = []
+    /// The highest version of an entry, if versions are times.
+    var lastEdit: Int64 = 0
 }
 
 /// One reading of a change source: its requests, and what they have found.
@@ -51,11 +51,12 @@ struct SourceReading {
         let isNominated: Bool
     }
 
-    /// A change can appear in the list this long after its time, as behind a slow transaction or a replica.
-    private static let overlapMs: Int64 = 600_000
-    private static let seenMax: Int = 1_000
-    /// A little less than a week, so that a daily or weekly schedule does not just miss it.
-    private static let fullPassIntervalMs: Int64 = 7 * 86_400_000 - 3_600_000
+    /// The version that the source lists for an entry.
+    struct Version {
+        let number: Int64
+        /// Whether it is beyond `since`. That decides for a page whose own version is not known.
+        let isRecent: Bool
+    }
 
     /// Where the last complete pass has left off. Nil if this pass has to be a full one.
     private(set) var since: SourcePosition?
@@ -63,6 +64,8 @@ struct SourceReading {
     private(set) var fullPassReason: String?
     /// Set by the first response.
     var position: SourcePosition?
+    var versions: [UInt64: Version] = [:]
+    /// The subjects that have changed without a new version, such as those that show an edited template.
     var changed: Set<UInt64> = []
     /// Set if the source lists all that exists. Any other page may be deleted or private.
     var existing: Set<UInt64>?
@@ -72,7 +75,6 @@ struct SourceReading {
     let requestsMax: Int
     private var requestCount: Int = 0
     private let fullPassAt: Int64
-    private let seenBefore: Set<UInt64>
     private let fetch: @Sendable (WebURL) async throws -> OwnedAnswer
 
     init(
@@ -83,11 +85,20 @@ struct SourceReading {
         self.fullPassAt = fullPassAt
         self.requestsMax = requestsMax
         self.fetch = fetch
-        seenBefore = Set(since?.seen ?? [])
     }
 
-    /// No change before this time is news.
-    var earliestTime: Int64 { since.map { $0.time - Self.overlapMs } ?? .max }
+    /// Whether the source says that a page differs from what was read.
+    func names(_ page: PageCoverage, hasItem: Bool) -> Bool {
+        if page.subject != 0 && existing?.contains(page.subject) == false || changed.contains(page.subject) {
+            return true
+        }
+        // A dropped copy stays one when the page that it shows is edited.
+        if hasItem, changed.contains(page.shown) || versions[page.shown]?.isRecent == true { return true }
+        guard let listed = versions[page.subject] else { return false }
+        guard page.version != 0 else { return listed.isRecent }
+        // A page that shows its version may be ahead of the list.
+        return page.showsVersion ? listed.number > page.version : listed.number != page.version
+    }
 
     static func subject(_ name: String) -> UInt64 { name[...].stableHash | 1 }
 
@@ -115,23 +126,21 @@ struct SourceReading {
         return (root, answer.headers)
     }
 
-    /// Records that the list has a change, and returns whether no complete pass has seen it yet.
-    ///
-    /// - Parameter name: Identifies the change.
-    mutating func isNews(_ name: String, at time: Int64) -> Bool {
-        let hash = Self.subject(name)
-        if let now = position?.time, time >= now - Self.overlapMs, position?.seen.count ?? 0 < Self.seenMax {
-            position?.seen.append(hash)
-            if time >= now { hasUnsettledChange = true }
-        }
-        return time >= earliestTime && !seenBefore.contains(hash)
+    /// Records the time of an edit that has no version but that time.
+    mutating func noteEdit(at time: Int64) {
+        guard let last = position else { return }
+        // An import may have left a time in the future, which later edits would not exceed.
+        if time < last.time + 2_000 { position?.lastEdit = max(last.lastEdit, time) }
+        if (last.time..<last.time + 2_000).contains(time) { hasUnsettledChange = true }
     }
 
     private mutating func begin(at now: Int64) {
         position = SourcePosition(time: now)
         guard let last = since?.time else { return }
         if now < last { fullPassReason = "the server's clock has gone back" }
-        if now - fullPassAt >= Self.fullPassIntervalMs { fullPassReason = "the last full one was a week ago" }
+        if now - fullPassAt >= ScheduleRow.fullPassIntervalMs {
+            fullPassReason = "the last full one was a week ago"
+        }
         if fullPassReason != nil { since = nil }
     }
 }

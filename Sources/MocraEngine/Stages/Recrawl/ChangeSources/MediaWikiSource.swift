@@ -5,6 +5,8 @@ import MocraFastPath
 /// Source: https://www.mediawiki.org/wiki/API:RecentChanges
 struct MediaWikiSource: ChangeSource {
     private static let categoryNamespace: Int = 14
+    /// The API takes 50 titles at once, but so many could exceed a server's limit on a URL.
+    private static let titlesMax: Int = 20
     /// The kinds of log entry after which their page exists.
     private static let creatingActions: Set<String> = ["restore", "upload", "interwiki"]
     /// The variables that describe a page to its scripts. They precede its text.
@@ -28,7 +30,8 @@ struct MediaWikiSource: ChangeSource {
         return SourceSubject(
             kind: Profile.ChangeSource.Kind.mediaWiki.rawValue,
             base: String(api.path.dropLast("api.php".count)),
-            name: alias ?? title, shownName: alias == nil ? nil : title, group: namespace,
+            name: alias ?? title, shownName: alias == nil ? nil : title,
+            version: alias == nil ? values["wgCurRevisionId"]?.int.map { Int64($0) } : nil, group: namespace,
             isList: namespace == Self.categoryNamespace)
     }
 
@@ -38,33 +41,74 @@ struct MediaWikiSource: ChangeSource {
             ("rctype", "edit|new|log"), ("rcprop", "title|timestamp|ids|loginfo"), ("rclimit", "500"),
         ]
         var continuation: [(name: String, value: String)] = []
-        var oldest: Int64 = .max
+        var oldest: Int = .max
+        var titles: Set<String> = []
         repeat {
             let root = try await reading.get(api.href, parameters + continuation).root
             guard let changes = root["query"]?["recentchanges"], changes.kind == .array,
                 let articlePath = root["query"]?["general"]?["articlepath"]?.text
             else { throw root["error"] == nil ? SourceFault.malformed : SourceFault("reports an error") }
             for change in changes.elements {
-                oldest = min(oldest, try add(change, at: articlePath, on: api, to: &reading))
+                oldest = min(oldest, try add(change, at: articlePath, on: api, &titles, to: &reading))
             }
             continuation = root["continue"]?["rccontinue"].map { [("rccontinue", $0.text)] } ?? []
-        } while !continuation.isEmpty && oldest >= reading.earliestTime
-        // The oldest changes get pruned, so only one from before the last pass shows that none is missing.
-        guard oldest <= reading.since?.time ?? .max else {
+        } while !continuation.isEmpty && oldest > reading.since?.lastID ?? .max
+        // The oldest changes get pruned, so only one that the last pass has seen shows that none is missing.
+        guard oldest <= reading.since?.lastID ?? .max else {
             throw SourceFault("does not reach back to the last pass")
+        }
+        let sorted = titles.sorted()
+        for start in stride(from: 0, to: sorted.count, by: Self.titlesMax) {
+            try await addUsers(of: sorted[start...].prefix(Self.titlesMax), api, to: &reading)
         }
     }
 
-    /// Returns the change's time.
-    private func add(
-        _ change: JSONNode, at articlePath: String, on api: WebURL, to reading: inout SourceReading
-    )
-        throws(SourceFault) -> Int64
+    /// Adds the pages that show these. Any page can serve as a template.
+    ///
+    /// Source: https://www.mediawiki.org/wiki/API:Transcludedin
+    private func addUsers(of titles: ArraySlice<String>, _ api: WebURL, to reading: inout SourceReading)
+        async throws
     {
-        guard let id = change["rcid"]?.int, let stamp = change["timestamp"],
-            let time = WallClockInstant(archived: stamp.text)?.milliseconds
-        else { throw .malformed }
-        guard reading.isNews("\(id)", at: time) else { return time }
+        let parameters: [(name: String, value: String)] = [
+            ("action", "query"), ("format", "json"), ("prop", "transcludedin"), ("tiprop", "title"),
+            ("tilimit", "500"), ("titles", titles.joined(separator: "|")),
+        ]
+        var continuation: [(name: String, value: String)] = []
+        repeat {
+            let root = try await reading.get(api.href, parameters + continuation).root
+            guard let query = root["query"] else {
+                throw root["error"] == nil ? SourceFault.malformed : SourceFault("reports an error")
+            }
+            for page in query["pages"]?.elements ?? [] {
+                for user in page["transcludedin"]?.elements ?? [] {
+                    guard let title = user["title"]?.text else { throw SourceFault.malformed }
+                    reading.changed.insert(SourceReading.subject(title.replacing(" ", with: "_")))
+                }
+            }
+            continuation = root["continue"]?["ticontinue"].map { [("ticontinue", $0.text)] } ?? []
+        } while !continuation.isEmpty
+    }
+
+    /// Returns the change's id.
+    ///
+    /// - Parameter titles: Gains the titles that no complete pass has seen changed.
+    private func add(
+        _ change: JSONNode, at articlePath: String, on api: WebURL, _ titles: inout Set<String>,
+        to reading: inout SourceReading
+    ) throws(SourceFault) -> Int {
+        guard let id = change["rcid"]?.int else { throw .malformed }
+        let lastID = max(id, reading.position?.lastID ?? 0)
+        reading.position?.lastID = lastID
+        let isRecent = id > reading.since?.lastID ?? .max
+        let revision = change["type"]?.text == "log" ? 0 : change["revid"]?.int ?? 0
+        if revision > 0, let title = change["title"]?.text {
+            let subject = SourceReading.subject(title.replacing(" ", with: "_"))
+            // The newest change comes first.
+            reading.versions[subject] =
+                reading.versions[subject]
+                ?? SourceReading.Version(number: Int64(revision), isRecent: isRecent)
+        }
+        guard isRecent else { return id }
         let exists =
             change["type"]?.text != "log" || Self.creatingActions.contains(change["logaction"]?.text ?? "")
         let target = change["logtype"]?.text == "move" ? change["logparams"] : nil
@@ -74,7 +118,8 @@ struct MediaWikiSource: ChangeSource {
         for case (let title?, let namespace, let exists) in pages {
             let name = title.text.replacing(" ", with: "_")
             let subject = SourceReading.subject(name)
-            reading.changed.insert(subject)
+            if revision == 0 { reading.changed.insert(subject) }
+            titles.insert(title.text)
             // As the wiki spells a title in its own links.
             let encoded = PercentEncoding.encoded(name.utf8, marks: "-._~;@$!*(),/:")
             guard exists, let url = try? WebURL(articlePath.replacing("$1", with: encoded), base: api) else {
@@ -84,7 +129,7 @@ struct MediaWikiSource: ChangeSource {
             reading.entries.append(
                 SourceReading.Entry(subject: subject, url: url, group: group, isNominated: true))
         }
-        return time
+        return id
     }
 
     /// A new page is always wanted in the project's, the files', the help and a wiki's own namespaces. In

@@ -38,12 +38,14 @@ struct WordPressSource: ChangeSource {
 
     func read(_ api: WebURL, route: String, into reading: inout SourceReading) async throws {
         var existing: Set<UInt64> = []
+        // A full pass needs only the latest edit.
+        let order = reading.since == nil ? "modified" : "id"
         for number in 1... {
             // The newest come first, so that a deletion between two requests cannot hide one of them.
             let (root, headers) = try await reading.get(
                 api.href + "wp/v2/" + route,
                 [
-                    ("orderby", "id"), ("order", "desc"), ("per_page", "100"), ("page", "\(number)"),
+                    ("orderby", order), ("order", "desc"), ("per_page", "100"), ("page", "\(number)"),
                     ("_fields", "id,link,date_gmt,modified_gmt"),
                 ])
             guard root.kind == .array,
@@ -65,12 +67,12 @@ struct WordPressSource: ChangeSource {
         else { throw .malformed }
         let lastID = max(id, reading.position?.lastID ?? 0)
         reading.position?.lastID = lastID
-        let time = max(modified, Self.time(post["date_gmt"]) ?? 0)
-        let isNews =
-            reading.isNews("\(id) \(modified)", at: time)
-            || id > reading.since?.lastID ?? .max
+        reading.noteEdit(at: modified)
         let subject = SourceReading.subject("\(id)")
-        if isNews { reading.changed.insert(subject) }
+        let lastEdit = reading.since?.lastEdit ?? .max
+        reading.versions[subject] = SourceReading.Version(number: modified, isRecent: modified > lastEdit)
+        let isNews =
+            max(modified, Self.time(post["date_gmt"]) ?? 0) > lastEdit || id > reading.since?.lastID ?? .max
         // Most attachments have a page to which nothing links.
         reading.entries.append(
             SourceReading.Entry(subject: subject, url: url, isNominated: isNews && route != "media"))

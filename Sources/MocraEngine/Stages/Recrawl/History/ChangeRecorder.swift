@@ -10,6 +10,9 @@ struct HistoryResult: Sendable {
     var isAccepted = false
     /// As `CommitEffects.droppedCount`.
     var droppedCount: Int = 0
+    /// As in `ChangeCounts.Freshness`.
+    var refreshedPages: Int = 0
+    var newPages: Int = 0
 
     mutating func emit(_ kind: ChangeItem.Kind, _ line: [UInt8]) {
         lines += line
@@ -50,13 +53,14 @@ struct ChangeRecorder {
         if let request = visit.request { (recorder.page.request, recorder.page.step) = (request, step) }
         recorder.items.request = recorder.page.request
         recorder.items.isRetry = ListInput(visit.page.request)?.attempt ?? 1 > 1
-        try recorder.apply()
-        rows.put(key, recorder.page)
+        let before = recorder.page
+        let isRead = try recorder.apply()
+        if try recorder.file(after: before, isRead: isRead) { rows.put(key, recorder.page) }
         return recorder.items.result
     }
 
-    private mutating func apply() throws(StoreError) {
-        let lastReadAt = page.readAt
+    /// Returns whether the visit has said what the page has.
+    private mutating func apply() throws(StoreError) -> Bool {
         var isRead = true
         page.triedAt = now
         switch visit.outcome {
@@ -83,22 +87,30 @@ struct ChangeRecorder {
         if isRead { page.readAt = now }
         if items.hasChanged { hasChanged = true }
         if hasChanged { page.changedAt = now }
-        guard let machine = pass.revisits else { return }
-        if let due = RepeatedRequest.dueTime(of: visit.page) {
-            items.result.counts.overdue -= 1
-            // Timers and retries make any visit a little late.
-            if isRead, now - due > max(page.revisit.intervalMs, 2_000) {
-                items.result.warnings.append(.revisitsBehind(url))
-            }
+        return isRead
+    }
+
+    /// Schedules the next visit. Returns false if the page was forgotten instead.
+    private mutating func file(after before: PageRow, isRead: Bool) throws(StoreError) -> Bool {
+        if visit.isFetched, before.triedAt < now {
+            if before.triedAt == 0 { items.result.newPages += 1 } else { items.result.refreshedPages += 1 }
         }
-        let waitMs =
-            isRead
-            ? machine.visited(
-                &page.revisit, sinceMs: lastReadAt == 0 ? nil : now - lastReadAt, hasChanged: hasChanged)
-            : machine.failed(&page.revisit)
-        let due = page.request.isEmpty ? 0 : now + waitMs
-        rows.schedule(&page, visit.id, at: due, pass.keys)
-        try announce(machine)
+        // Timers and retries make any visit a little late.
+        if let machine = pass.revisits, isRead, let due = RepeatedRequest.dueTime(of: visit.page),
+            now - due > max(before.slot?.intervalMs(machine) ?? 0, machine.minMs, 2_000)
+        {
+            items.result.warnings.append(.revisitsBehind(url))
+        }
+        var differs = hasChanged
+        if !differs, isRead, page.isHeld, before.itemCount > 0, let item = visit.items.first {
+            differs = try items.differs(item)
+        }
+        if isRead { page.coverage?.follow(before.coverage, hasChanged: differs, isFull: visit.isInFullPass) }
+        var filer = try PageFiler(host: visit.id.host, pass, rows)
+        let isKept = try VisitFiler(visit: visit, before: before, isRead: isRead, hasChanged: differs)
+            .file(&page, &filer, now: now)
+        try filer.save()
+        return isKept
     }
 
     /// Whether the visit has the row of an input that has never had a page. A failure is then its result.
@@ -290,34 +302,18 @@ struct ChangeRecorder {
 
     private mutating func recordTrail() {
         let key = pass.keys.row(.trail, visit.id)
-        let digest = visit.trail.map { URLFingerprint($0.span).low } ?? 0
+        // The lowest bit says whether the trail is stored.
+        let isStored = !visit.validators.isEmpty
+        let digest = visit.trail.map { URLFingerprint($0.span).low & ~1 | (isStored ? 1 : 0) } ?? 0
         guard digest != page.trailDigest else { return }
-        if let trail = visit.trail { rows.put(key, bytes: trail) } else { rows.delete(key) }
-        // The links of other pages include adverts and the like, which say nothing about their content.
-        let isHub = visit.items.isEmpty || visit.page.isStart || !visit.announcements.isEmpty
-        if isHub { hasChanged = true }
-        page.trailDigest = digest
-    }
-
-    /// Brings forward the visits of pages that a sitemap or feed says have changed.
-    private mutating func announce(_ machine: RevisitMachine) throws(StoreError) {
-        for (id, lastModified) in visit.announcements where id != visit.id {
-            let key = pass.keys.row(.page, id)
-            guard var listed: PageRow = try rows.row(key) else { continue }
-            let before = listed.revisit
-            let readAt = listed.readAt
-            if machine.announced(&listed.revisit, lastModified: lastModified, readAt: readAt, now: now) {
-                listed.expedite(id, at: now, pass, rows)
-            }
-            if listed.revisit != before { rows.put(key, listed) }
+        if let trail = visit.trail, isStored {
+            rows.put(key, bytes: trail)
+        } else if page.trailDigest != 0 {
+            rows.delete(key)
         }
-    }
-}
-
-extension PageRow {
-    /// Makes the page due as soon as the shortest interval allows. The caller writes its row.
-    mutating func expedite(_ id: HistoryKeys.ID, at now: Int64, _ pass: HistoryPass, _ rows: HistoryWriter) {
-        let due = max(now, triedAt + (pass.revisits?.minMs ?? 0))
-        if due < dueAt { rows.schedule(&self, id, at: due, pass.keys) }
+        if visit.leadsOnward, digest != 0, page.trailDigest != 0, digest ^ page.trailDigest > 1 {
+            hasChanged = true
+        }
+        page.trailDigest = digest
     }
 }

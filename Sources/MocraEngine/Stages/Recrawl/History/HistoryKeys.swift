@@ -5,7 +5,7 @@ import MocraFastPath
 /// ```
 /// prefix:  the store's own prefix | "history/" | account (16 bytes) | module (16 bytes)
 /// prefix | 0                                               HistoryHeader
-/// prefix | 1 | due time (8 bytes) | host key | page id     the revisit schedule, without values
+/// prefix | 1 | slot (8 bytes) | host key | page id         the schedule, without values
 /// prefix | 2 | host key | kind | id (16 bytes)             PageRow, PageTrail or ItemRow
 /// prefix | 3                                               RestoreRow
 /// prefix | 4 | host key | kind | id (16 bytes)             SketchRow
@@ -17,10 +17,18 @@ import MocraFastPath
 /// prefix | 10 | host key | kind | id (16 bytes)            DocumentText
 /// prefix | 11 | host key | kind | id (16 bytes)            SourceRow
 /// prefix | 12 | host key | kind | id (16 bytes)            PageReading
+/// prefix | 20                                              ScheduleRow
+/// prefix | 21 | host key | kind | zeros (16 bytes)         SiteRow
+/// prefix | 22 | host key | kind | id (16 bytes)            ListingRow
+/// prefix | 23 | host key | kind | id (16 bytes)            DateRow
+/// prefix | 24 | host key | kind | id (16 bytes)            MissingRow
+/// prefix | 25 | host key | kind | zeros (16 bytes)         DriftRow
 /// ```
 struct HistoryKeys: Sendable {
     enum Kind: UInt8 {
         case page, trail, item, sketch, held, orphan, text, source, reading
+        case site = 21
+        case listing, date, missing, drift
 
         /// Version 0.2 reads section 2, and knows only the first three kinds.
         fileprivate var section: UInt8 {
@@ -32,6 +40,7 @@ struct HistoryKeys: Sendable {
             case .text: 10
             case .source: 11
             case .reading: 12
+            case .site, .listing, .date, .missing, .drift: rawValue
             }
         }
     }
@@ -84,6 +93,7 @@ struct HistoryKeys: Sendable {
     var tableSearch: [UInt8] { prefix + [7] }
     var coverage: [UInt8] { prefix + [8] }
     var savedFiles: [UInt8] { prefix + [9] }
+    var scheduleRow: [UInt8] { prefix + [20] }
 
     func section(of kind: Kind) -> [UInt8] { prefix + [kind.section] }
 
@@ -96,7 +106,9 @@ struct HistoryKeys: Sendable {
         return writer.bytes
     }
 
-    /// The first schedule key of a time.
+    func schedule(grade: Int) -> [UInt8] { schedule(at: ScheduleSlot(grade: grade, time: 0).packed) }
+
+    /// The first schedule key of a packed `ScheduleSlot`.
     func schedule(at due: Int64) -> [UInt8] { start(1, UInt64(clamping: due), nil).bytes }
 
     func schedule(_ page: ID, at due: Int64) -> [UInt8] {
@@ -106,8 +118,10 @@ struct HistoryKeys: Sendable {
     }
 
     /// Reads a key that `schedule(_:at:)` made.
-    static func scheduled(_ key: [UInt8]) -> (page: ID, due: Int64) {
-        (ID(host: number(key.dropLast(16)), endOf: key), Int64(clamping: number(key.dropLast(24))))
+    static func scheduled(_ key: [UInt8]) -> ScheduleEntry? {
+        ScheduleSlot(packed: Int64(clamping: number(key.dropLast(24)))).map {
+            ScheduleEntry(id: ID(host: number(key.dropLast(16)), endOf: key), slot: $0)
+        }
     }
 
     private func start(_ section: UInt8, _ number: UInt64, _ kind: Kind?) -> RowWriter {

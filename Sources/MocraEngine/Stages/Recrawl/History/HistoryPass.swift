@@ -29,8 +29,17 @@ struct HistoryPass: Sendable {
     let writer: TableWriter?
     /// Set for a continuous run.
     let revisits: RevisitMachine?
-    /// Whether the pages unseen for longest go first, because a limit keeps passes from reading all.
-    var ordersByAge: Bool = false
+    /// That of `revisits`, or else that of passes.
+    let machine: RevisitMachine
+    var plan: PassPlan = PassPlan()
+    /// Set once the pass has been planned.
+    var schedule: Schedule?
+    /// Whether the shard of a continuous run may move to a node that knows no grades of the schedule.
+    var filesByTime: Bool = false
+    /// Whether the history had no rows when this process opened it, and the pass visits no page twice.
+    var isFirst: Bool = false
+    /// A digest of what decides which links the pass follows. A pass that skips pages cannot see theirs.
+    var linkScope: UInt64 = 0
     /// A digest of the rule for links that act, which decides what a trail holds. 0 if it does not apply.
     var actionRule: UInt64 = 0
     /// Set for a site crawl, whose history may know such links from a pass without credentials.
@@ -62,7 +71,8 @@ struct HistoryPass: Sendable {
         self.scope = scope
         self.isPartial = isPartial
         self.confirmsRemovals = confirmsRemovals
-        revisits = module.changes?.revisit.map(RevisitMachine.init)
+        revisits = module.changes?.revisit.map { RevisitMachine($0) }
+        machine = revisits ?? RevisitMachine()
         salt = HistoryKeys.hash("\(module.name)/\(account)")
         keyNames = module.nodes.map { node in
             (node.itemKey ?? module.itemKey).flatMap { $0.isEmpty ? nil : $0.map(ChangeItem.quoted) }
@@ -85,17 +95,6 @@ struct HistoryPass: Sendable {
 
     /// Whether an item that was emitted at this time may not have reached the sinks.
     func isUndelivered(_ sentAt: Int64) -> Bool { header.undelivered.contains { $0.contains(sentAt) } }
-
-    /// A request's priority by the time since its last visit: 0 if it had none, and lower the shorter that
-    /// is.
-    func priority(of page: PendingRequest) -> Int {
-        // The page's visit reports a row that cannot be read.
-        guard let row = try? reader.page(id(of: page.request, step: page.nodeIndex)), row.triedAt > 0 else {
-            return 0
-        }
-        // The bits of positive floats have their order, and fit a frontier key.
-        return Int(Float(max(1, stamp - row.triedAt)).bitPattern) - Int(Float(stamp).bitPattern)
-    }
 
     // MARK: Identities
 
@@ -146,7 +145,7 @@ struct HistoryPass: Sendable {
         of output: NodeOutput, on page: HistoryKeys.ID, step: Int, _ warnings: inout [CrawlWarning],
         url: WebURL
     ) -> [PageVisit.Item] {
-        var position: UInt64 = 0
+        var position = 0
         return output.items.splitLines.map { slice in
             let line = Array(slice)
             let item = ChangeItem(line)
@@ -154,18 +153,25 @@ struct HistoryPass: Sendable {
             let hash: URLFingerprint
             if let key {
                 hash = key.mixed(with: URLFingerprint(high: page.host, low: module.stepIdentities[step].low))
+                    .mixed(with: salt)
             } else {
                 if keyNames[step] != nil { warnings.append(.itemKeyMissing(url, module: module.name)) }
-                hash = page.hash.mixed(with: URLFingerprint(high: 0, low: position))
+                hash = self.key(ofItemAt: position, on: page)
                 position += 1
             }
             let (own, reading) = (self.hash(of: line, item), output.notes[.reading])
             return PageVisit.Item(
-                key: hash.mixed(with: salt), isKeyed: key != nil,
+                key: hash, isKeyed: key != nil,
                 digest: ItemDigest.of(hash: own &+ (module.listsPages ? reading?.digest ?? 0 : 0)),
                 line: line, members: item, bodyDigest: reading?.bodyDigest ?? 0,
-                strictDigest: reading?.strictDigest.map { own &+ $0 })
+                strictDigest: reading?.strictDigest.map { own &+ $0 },
+                formerDigest: reading?.formerDigest.map { own &+ $0 })
         }
+    }
+
+    /// The key of an item that has no `item_key`.
+    func key(ofItemAt position: Int, on page: HistoryKeys.ID) -> URLFingerprint {
+        page.hash.mixed(with: URLFingerprint(high: 0, low: UInt64(position))).mixed(with: salt)
     }
 
     /// Whether an item is no change from its stored version.
@@ -175,7 +181,10 @@ struct HistoryPass: Sendable {
             return rules.digest(ofItem: stored.json, ignoring: [])
                 == rules.digest(ofItem: found.line, ignoring: [])
         }
-        if let strict = found.strictDigest, ItemDigest.haveSameHash(stored.digest, strict) { return true }
+        for case let digest? in [found.strictDigest, found.formerDigest]
+        where ItemDigest.haveSameHash(stored.digest, digest) {
+            return true
+        }
         guard ItemDigest.isFromOtherVersion(stored.digest) else { return false }
         // Version 0.2 hashed the members as they are written.
         let noise = Self.siteNoise.filter(ignoredNames.contains).map(ChangeItem.quoted)
@@ -203,7 +212,7 @@ struct HistoryPass: Sendable {
 
     /// The validators to send for a page, if its stored trail can stand in for its content.
     func validators(for page: PendingRequest) throws(StoreError) -> Validators? {
-        guard page.fallsBackFor == 0, !needsAllPages, Self.mayBeConditional(page.request),
+        guard !isFirst, page.fallsBackFor == 0, !needsAllPages, Self.mayBeConditional(page.request),
             let row = try reader.page(id(of: page.request, step: page.nodeIndex)), !row.validators.isEmpty,
             row.inputDigest == inputDigest(of: page), !isUndelivered(row.sentAt), row.readAt >= restoredAt
         else { return nil }

@@ -18,13 +18,17 @@ struct HistoryReader: Sendable {
 
     func page(_ id: HistoryKeys.ID) throws(StoreError) -> PageRow? { try row(keys.row(.page, id)) }
 
-    /// The first rows of a range, in bounded memory.
-    func chunk(from lower: [UInt8], below upper: [UInt8]) throws(StoreError) -> [(
+    func contains(_ key: [UInt8]) throws(StoreError) -> Bool {
+        try store.value(HistoryKeys.table, key) != nil
+    }
+
+    /// The first or last rows of a range, in bounded memory.
+    func chunk(from lower: [UInt8], below upper: [UInt8], isReversed: Bool = false) throws(StoreError) -> [(
         key: [UInt8], value: [UInt8]
     )] {
         var rows: [(key: [UInt8], value: [UInt8])] = []
         var bytes = 0
-        try store.scan(HistoryKeys.table, from: lower, below: upper, reversed: false) { key, value in
+        try store.scan(HistoryKeys.table, from: lower, below: upper, reversed: isReversed) { key, value in
             let copy: [UInt8] = unsafe key.withUnsafeBytes { unsafe Array($0) }
             rows.append((copy, unsafe value.withUnsafeBytes { unsafe Array($0) }))
             bytes += value.byteCount
@@ -45,7 +49,7 @@ struct HistoryReader: Sendable {
     }
 
     /// - Parameter kind: The last kind of its section.
-    private func host(after previous: UInt64?, _ kind: HistoryKeys.Kind) throws(StoreError) -> UInt64? {
+    func host(after previous: UInt64?, _ kind: HistoryKeys.Kind) throws(StoreError) -> UInt64? {
         let section = keys.section(of: kind)
         let lower = previous.map { HistoryKeys.end(of: keys.rows(kind, of: $0)) } ?? section
         var host: UInt64?
@@ -90,6 +94,12 @@ final class HistoryWriter: @unchecked Sendable {
     private var unwritten: [[UInt8]: [UInt8]] = [:]
     private var generation: UInt64?
     private var changes = StoreBatch()
+    /// What the latest change has added to the schedule or taken from it.
+    var shares: [(share: ScheduleTotals.Share, sign: Int)] = []
+    /// Whether it has given a feeder something to do at once.
+    var hasNewDuePages: Bool = false
+    /// Whether it is the first of its batch.
+    private(set) var isFirstInBatch: Bool = false
 
     init(_ store: any Store) { self.store = store }
 
@@ -97,7 +107,10 @@ final class HistoryWriter: @unchecked Sendable {
     func change<Result>(
         _ batch: inout StoreBatch, _ body: () throws(StoreError) -> Result
     ) throws(StoreError) -> Result {
-        if generation != batch.generation { unwritten.removeAll() }
+        isFirstInBatch = generation != batch.generation
+        if isFirstInBatch { unwritten.removeAll() }
+        shares.removeAll(keepingCapacity: true)
+        hasNewDuePages = false
         generation = batch.generation
         changes.removeAll()
         let result = try body()
@@ -112,8 +125,14 @@ final class HistoryWriter: @unchecked Sendable {
         return try Row.read(bytes, in: store)
     }
 
-    func put(_ key: [UInt8], _ row: some HistoryRow) {
-        let bytes = row.bytes
+    func contains(_ key: [UInt8]) throws(StoreError) -> Bool {
+        if let bytes = unwritten[key] { return !bytes.isEmpty }
+        return try store.value(HistoryKeys.table, key) != nil
+    }
+
+    func put(_ key: [UInt8], _ row: some HistoryRow) { put(key, encoded: row.bytes) }
+
+    func put(_ key: [UInt8], encoded bytes: [UInt8]) {
         unwritten[key] = bytes
         changes.put(HistoryKeys.table, key, bytes)
     }
@@ -126,10 +145,6 @@ final class HistoryWriter: @unchecked Sendable {
         changes.delete(HistoryKeys.table, key)
     }
 
-    /// Moves a page in the schedule; 0 takes it out. The caller writes its row.
-    func schedule(_ page: inout PageRow, _ id: HistoryKeys.ID, at due: Int64, _ keys: HistoryKeys) {
-        if page.dueAt != 0 { changes.delete(HistoryKeys.table, keys.schedule(id, at: page.dueAt)) }
-        page.dueAt = due
-        if due != 0 { put(keys.schedule(id, at: due), bytes: [1]) }
-    }
+    /// Deletes a row that is never read through this writer.
+    func delete(unread key: [UInt8]) { changes.delete(HistoryKeys.table, key) }
 }

@@ -114,13 +114,14 @@ struct PageRow: HistoryRow, Sendable {
     var goneSince: Int64 = 0
     /// In a continuous run, when its host was seen to serve other pages while this one was gone.
     var witnessedAt: Int64 = 0
+    /// Its packed `ScheduleSlot`, which only a `PageFiler` changes.
     var dueAt: Int64 = 0
     /// Whether the last attempt may have missed items.
     var isFailing = false
     /// Whether the last reading was a 2xx response.
     var hasContent = false
     var hasLinks = false
-    /// Whether items may move to or from it.
+    /// Whether items may move to or from it. In a site crawl, whether it is a seed, a sitemap or a feed.
     var isList = false
     /// Whether its last reading is a `HeldChange`.
     var isHeld = false
@@ -148,7 +149,7 @@ struct PageRow: HistoryRow, Sendable {
         revisit.isAnnounced = flags & 16 != 0
         revisit.wasSurprised = flags & 32 != 0
         (isHeld, wasHealthy) = (flags & 64 != 0, flags & 128 != 0)
-        (revisit.intervalMs, revisit.lastModified) = (try reader.signed(), try reader.signed())
+        (revisit.meanGapMs, revisit.lastModified) = (try reader.signed(), try reader.signed())
         (revisit.failures, revisit.falseAnnouncements) = (try reader.count(), try reader.count())
         revisit.visits = Double(try reader.number()) / 1_000
         revisit.changes = Double(try reader.number()) / 1_000
@@ -175,7 +176,7 @@ struct PageRow: HistoryRow, Sendable {
             wasHealthy,
         ]
         writer.byte(flags.reversed().reduce(0) { $0 << 1 | ($1 ? 1 : 0) })
-        writer.signed(revisit.intervalMs)
+        writer.signed(revisit.meanGapMs)
         writer.signed(revisit.lastModified)
         writer.number(revisit.failures)
         writer.number(revisit.falseAnnouncements)

@@ -24,11 +24,18 @@ struct PageVisit: Sendable {
         var bodyDigest: UInt64 = 0
         /// Its digest with `PageReading.strictDigest`.
         var strictDigest: UInt64?
+        /// Its digest with `PageReading.formerDigest`.
+        var formerDigest: UInt64?
     }
 
     let id: HistoryKeys.ID
     let page: PendingRequest
+    let depth: Int
     var outcome: Outcome
+    /// Whether it has used a turn of its host.
+    var isFetched: Bool = false
+    /// That of its domain, if the run has weights.
+    var weight: Double?
     /// Nil leaves the stored request as it is.
     var request: [UInt8]?
     /// The step whose sinks take the items.
@@ -37,7 +44,7 @@ struct PageVisit: Sendable {
     /// For `notModified`, the items of the stored trail.
     var knownItems: [(key: URLFingerprint, digest: UInt64)] = []
     var validators = Validators()
-    /// An encoded `PageTrail`. Nil if the next request for the page cannot be conditional.
+    /// An encoded `PageTrail`. It is stored if the page has validators, and else only compared.
     var trail: [UInt8]?
     var hasLinks = false
     /// Whether its gaps may hide items or links. Set it before `add`.
@@ -51,13 +58,16 @@ struct PageVisit: Sendable {
     var document: DocumentText?
     var heldCopy: HeldCopy?
     var coverage: PageCoverage?
-    /// The `lastmod` times of a sitemap or feed, for pages of the same host.
-    var announcements: [(page: HistoryKeys.ID, lastModified: Int64)] = []
+    /// Whether the pass reads all pages of the source that covers it.
+    var isInFullPass: Bool = false
+    /// Set for a sitemap or feed.
+    var listing: Listing?
 
     /// A visit without items or links.
     init(_ outcome: Outcome, of page: PendingRequest, depth: Int, _ pass: HistoryPass) {
         self.outcome = outcome
         self.page = page
+        self.depth = depth
         itemStep = page.nodeIndex
         id = pass.id(of: page.request, step: page.nodeIndex)
         guard RepeatedRequest.dueTime(of: page) == nil else { return }
@@ -77,6 +87,9 @@ struct PageVisit: Sendable {
             isRepeated && !carriesItem
             ? RepeatedRequest.row(page.request, depth: depth, parent: page.parent) : []
     }
+
+    /// Whether its links matter more than its content. Those of other pages include adverts and the like.
+    var leadsOnward: Bool { items.isEmpty || page.isStart || listing != nil }
 
     static func outcome(of record: FetchRecord, wasParsed: Bool, isRedirected: Bool) -> Outcome {
         switch record.status {
@@ -110,15 +123,14 @@ struct PageVisit: Sendable {
             for index in items.indices { items[index].digest = 0 }
         }
         hasLinks = output.hasRequests || !output.dispatches.isEmpty
-        if pass.revisits != nil {
-            announcements = (output.notes[.announcements] ?? []).filter { $0.url.host == url.host }
-                .map { (pass.id(of: Request($0.url), step: 0), $0.lastModified.milliseconds) }
-        }
+        if outcome == .content { listing = Listing(output, of: id, host: url.host, pass) }
+        // Its links are all that tells whether such a page has changed.
+        let isCompared = (pass.revisits != nil || pass.plan.isScheduled) && leadsOnward && listing == nil
         // A duplicate must be read again, in case its original goes away.
         guard outcome == .content, !isRendered, !isIncomplete, doubts == 0, output.skips[.dropped] == nil,
             module.changes?.writesUnchanged != true,
             HistoryPass.mayBeConditional(page.request), let found = output.notes[.validators],
-            !found.isEmpty || pass.revisits != nil
+            !found.isEmpty || isCompared
         else { return }
         trail = PageTrail(output, items: module.listsPages ? [] : items)?.bytes
         if trail != nil { validators = found }

@@ -126,7 +126,7 @@ struct RemovalMachine: Sendable {
             return isWitness || hasSuspects && page.isList ? .expedite : .keep
         }
         guard page.triedAt < pass.stamp, page.itemCount == 0 || page.request.isEmpty,
-            !sources.vouch(for: page, pass)
+            !sources.skip(page, id, isLink: true, pass)
         else { return .keep }
         return pass.module.listsPages || isComplete || now - page.triedAt > HistoryPass.horizonMs
             ? .forget : .keep

@@ -2,7 +2,8 @@ import MocraFastPath
 
 /// Stores requests in the history, and makes them ready to be sent again.
 enum RepeatedRequest {
-    /// Marks a request that the history has queued. The value is its URL's hash and its due time.
+    /// Marks a request that the history has queued. The value is its URL's hash and its due time. A visit
+    /// from that time on makes the request needless.
     static let note: RequestNote<String> = RequestNote(.revisit)
 
     /// The due time if the history has queued this very request. Redirects and next pages inherit notes.
@@ -52,7 +53,8 @@ enum RepeatedRequest {
         }
         var request = row.request
         request.dontFilter = false
-        request.notes[note] = "\(request.url.fingerprint.low) \(page.dueAt)"
+        let due = max(page.triedAt + 1, pass.revisits.flatMap { page.slot?.dueTime($0) } ?? 0)
+        request.notes[note] = "\(request.url.fingerprint.low) \(due)"
         var parent = row.parent
         if pass.revisits == nil {
             // A page that nothing leads to any more is neither a seed nor a part of a list.

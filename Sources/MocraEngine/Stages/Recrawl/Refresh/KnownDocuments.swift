@@ -1,14 +1,12 @@
 import MocraFastPath
 
-/// Queues the documents that a host had in the last pass, ahead of all links, and longest unseen first.
+/// Queues the documents that a host had in the last pass, ahead of all links.
 ///
-/// Where a change source lets the pass skip pages, their links are not seen. So the pages without an item
-/// that still need a visit are queued too: failed and changed ones, and the lists that led to documents.
+/// A pass that skips pages does not see their links. So it also queues the pages without an item that still
+/// need a visit: failed and changed ones, and the lists that led to documents.
 struct KnownDocuments {
-    /// Above the priorities of links and of a sitemap's entries.
-    private static let priority: Int = 100
-    /// Bounds the memory. Links and the end of the pass get to the other pages.
-    private static let pagesMax: Int = 200_000
+    /// Bounds the memory. A full pass gets to the other lists.
+    private static let listsMax: Int = 200_000
 
     let sweeper: HistorySweeper
     let host: UInt64
@@ -17,50 +15,50 @@ struct KnownDocuments {
 
     func queue() async throws {
         let sources = try RefreshedSources(of: host, pass)
-        var due: [(triedAt: Int64, id: HistoryKeys.ID)] = []
+        let skipsPages = !sources.keys.isEmpty || !pass.plan.isFull
         var lists: Set<HistoryKeys.ID> = []
-        func trim() { due = Array(due.sorted { $0.triedAt < $1.triedAt }.prefix(Self.pagesMax)) }
         try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
-            for (id, page) in rows where page.triedAt < pass.stamp && !sources.vouch(for: page, pass) {
-                let isPending = page.isFailing || page.isHeld || page.triedAt == 0 || page.coverage != nil
-                if page.itemCount > 0 || isPending && !sources.keys.isEmpty { due.append((page.triedAt, id)) }
-                if page.itemCount > 0, !sources.keys.isEmpty, !page.request.isEmpty,
-                    lists.count < Self.pagesMax,
-                    let parent = try RepeatedRequest.read(page.request, in: pass.reader.store).parent
-                {
-                    lists.insert(pass.id(of: Request(parent), step: 0))
-                }
+            var due: [(id: HistoryKeys.ID, row: PageRow)] = []
+            for (id, page) in rows {
+                let isPending = page.isFailing || page.triedAt == 0 || page.coverage != nil
+                if page.itemCount > 0 || skipsPages && (isPending || page.isHeld) { due.append((id, page)) }
+                guard skipsPages, page.itemCount > 0 || page.isHeld else { continue }
+                due += try self.lists(leadingTo: page, &lists)
             }
-            if due.count > 2 * Self.pagesMax { trim() }
+            try await queue(due, sources)
         }
-        trim()
-        var (priority, previous): (Int, Int64?) = (Self.priority, nil)
-        var ranked: [(id: HistoryKeys.ID, priority: Int)] = []
-        for (triedAt, id) in due.reversed() {
-            if triedAt != previous { (priority, previous) = (priority + 1, triedAt) }
-            ranked.append((id, priority))
-        }
-        try await queue(ranked.reversed() + lists.map { ($0, Self.priority) }, sources)
     }
 
-    private func queue(_ ranked: [(id: HistoryKeys.ID, priority: Int)], _ sources: RefreshedSources)
-        async throws
+    /// The pages without an item on the way to a document, apart from those that are `known`.
+    private func lists(leadingTo document: PageRow, _ known: inout Set<HistoryKeys.ID>) throws
+        -> [(id: HistoryKeys.ID, row: PageRow)]
     {
-        for start in stride(from: 0, to: ranked.count, by: 256) {
-            var pages: [(page: PendingRequest, depth: Int)] = []
-            for (id, priority) in ranked[start...].prefix(256) {
-                guard let row = try pass.reader.page(id), row.triedAt < pass.stamp,
-                    !sources.vouch(for: row, pass),
-                    var known = try RepeatedRequest.pending(for: row, pass, module: sweeper.module),
-                    // An index leads to its sitemaps, and must be read before them.
-                    row.itemCount > 0 || known.page.nodeIndex == 0,
-                    // The run queues its seeds itself.
-                    known.page.parent != known.page.request.url
-                else { continue }
-                known.page.request.priority = priority
-                pages.append(known)
-            }
-            _ = try await sweeper.services.enqueue(pages, again: false)
+        var (page, found): (PageRow, [(id: HistoryKeys.ID, row: PageRow)]) = (document, [])
+        while !page.request.isEmpty, known.count < Self.listsMax,
+            let parent = try RepeatedRequest.read(page.request, in: pass.reader.store).parent,
+            case let id = pass.id(of: Request(parent), step: 0), known.insert(id).inserted,
+            let list = try pass.reader.page(id), list.itemCount == 0
+        {
+            found.append((id, list))
+            page = list
         }
+        return found
+    }
+
+    private func queue(_ due: [(id: HistoryKeys.ID, row: PageRow)], _ sources: RefreshedSources) async throws
+    {
+        var pages: [(page: PendingRequest, depth: Int)] = []
+        for (id, row) in due where row.triedAt < pass.stamp && !sources.vouch(for: row, id, pass) {
+            guard var known = try RepeatedRequest.pending(for: row, pass, module: sweeper.module),
+                // An index leads to its sitemaps, and must be read before them.
+                row.itemCount > 0 || known.page.nodeIndex == 0,
+                // The run queues its seeds itself.
+                known.page.parent != known.page.request.url
+            else { continue }
+            known.page.request.priority = RevisitFeeder.priority
+            pages.append(known)
+        }
+        // A list on another host may have been skipped already.
+        _ = try await sweeper.services.enqueue(pages, again: !pass.plan.isFull)
     }
 }

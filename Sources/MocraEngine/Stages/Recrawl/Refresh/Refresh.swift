@@ -3,28 +3,10 @@ import MocraFastPath
 /// Makes a pass over documents cost what has changed.
 ///
 /// The first page of a host waits before its commit while the host's change sources are read and its known
-/// documents are queued. A page that a source vouches for is then skipped, whichever link leads to it.
+/// documents are queued. `RecrawlTurn` then skips the pages that need no visit, whichever link leads to them.
 ///
 /// Isolation: any thread.
 final class Refresh: OutputStage {
-    /// Skips a page when its turn comes, so that it costs neither its host's delay nor a part of a budget.
-    private final class Skipping: TurnReview {
-        private let refresh: Refresh
-        private let next: (any TurnReview<PendingRequest>)?
-
-        init(_ refresh: Refresh, next: (any TurnReview<PendingRequest>)?) {
-            self.refresh = refresh
-            self.next = next
-        }
-
-        func turn(of id: RequestID, _ entry: RequestEntry<PendingRequest>, isHostBusy: Bool)
-            -> Turn<PendingRequest>
-        {
-            if refresh.vouches(for: entry.payload) { return .skip(.unchanged) }
-            return next?.turn(of: id, entry, isHostBusy: isHostBusy) ?? .fetch(isWasteful: false)
-        }
-    }
-
     private enum Work: Sendable {
         case running(Task<Void, Never>)
         case done
@@ -47,18 +29,7 @@ final class Refresh: OutputStage {
 
     func addStages(to pipeline: Pipeline) {
         guard applications != nil else { return }
-        pipeline.turn = Skipping(self, next: pipeline.turn)
         pipeline.output.append(self)
-    }
-
-    private func vouches(for page: PendingRequest) -> Bool {
-        guard let pass = passes[page.moduleIndex], !page.isStart else { return false }
-        let id = pass.id(of: page.request, step: page.nodeIndex)
-        // The page's visit reports a row that cannot be read.
-        guard let row = try? pass.reader.page(id), row.triedAt < pass.stamp, let key = row.coverage?.source,
-            let source = try? pass.source(key, host: id.host), pass.reliesOn(source)
-        else { return false }
-        return RefreshedSources(keys: [key]).vouch(for: row, pass)
     }
 
     func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
@@ -82,7 +53,9 @@ final class Refresh: OutputStage {
         }
         var isRead = false
         if let key = visit.coverage?.source {
-            isRead = try pass.source(key, host: host)?.passStamp == pass.stamp
+            let source = try pass.source(key, host: host)
+            isRead = source?.passStamp == pass.stamp
+            visit.isInFullPass = isRead && source?.skipsPages == false
             // A page that was fetched earlier could lack a change that the next reading leaves out.
             let isLater = readTimes[key].map { $0 <= attempt.startedAt } ?? true
             visit.coverage?.isCurrent = isRead && isLater && !attempt.page.isStart
@@ -95,7 +68,7 @@ final class Refresh: OutputStage {
             for source in applications == nil ? [] : try pass.sources(of: host) {
                 try await update.read(source, isStored: true)
             }
-            try await KnownDocuments(sweeper: sweeper, host: host).queue()
+            if !pass.isFed { try await KnownDocuments(sweeper: sweeper, host: host).queue() }
         }
         var last = opening
         if let found, !isRead {

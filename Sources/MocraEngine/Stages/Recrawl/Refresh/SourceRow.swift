@@ -54,20 +54,24 @@ struct SourceRow: HistoryRow, Sendable {
         writer.signed(passStamp)
         writer.byte(skipsPages ? 1 : 0)
         for position in [position, next] {
-            writer.byte(position == nil ? 0 : 1)
+            writer.byte(position == nil ? 0 : 2)
             guard let position else { continue }
             writer.signed(position.time)
             writer.number(position.lastID)
-            writer.number(position.seen.count)
-            for hash in position.seen { writer.sortable(hash) }
+            writer.signed(position.lastEdit)
         }
     }
 
     private static func position(_ reader: inout RowReader) throws(RowError) -> SourcePosition? {
-        guard try reader.byte() != 0 else { return nil }
-        var position = SourcePosition(time: try reader.signed(), lastID: try reader.count())
-        for _ in 0..<(try reader.count()) { position.seen.append(try reader.sortable64()) }
-        return position
+        let format = try reader.byte()
+        guard format != 0 else { return nil }
+        let (time, lastID) = (try reader.signed(), try reader.count())
+        guard format == 1 else {
+            return SourcePosition(time: time, lastID: lastID, lastEdit: try reader.signed())
+        }
+        // Version 0.8.0 knew no versions, so a full pass follows.
+        for _ in 0..<(try reader.count()) { _ = try reader.sortable64() }
+        return nil
     }
 }
 
@@ -82,44 +86,50 @@ struct PageCoverage: Sendable {
     /// Whether the page was read after every change that the source has named. A reading of the source
     /// clears it, so that a named page is revisited in each pass until one has read it.
     var isCurrent: Bool = false
+    /// Whether the source has named a change that no visit has found yet, as behind a cache.
+    var isAwaited: Bool = false
+    /// The version that the page has shown, or else the one that the source has listed for it. 0 if unknown.
+    var version: Int64 = 0
+    let showsVersion: Bool
 
     init(_ page: SourceSubject, source: UInt64) {
         self.source = source
         subject = page.name.map(SourceReading.subject) ?? 0
         shown = page.shownName.map(SourceReading.subject) ?? 0
         group = page.group
+        version = page.version ?? 0
+        showsVersion = page.version != nil
+    }
+
+    /// Carries over what the source has said about a page that was just read.
+    ///
+    /// - Parameter isFull: Whether the pass reads all pages, and not the whole list.
+    mutating func follow(_ earlier: PageCoverage?, hasChanged: Bool, isFull: Bool) {
+        guard let earlier, earlier.source == source, !isFull else {
+            isAwaited = false
+            if !showsVersion { version = 0 }
+            return
+        }
+        if !showsVersion { version = earlier.version }
+        isAwaited = earlier.isAwaited && !hasChanged && version == earlier.version
+        if isAwaited { isCurrent = false }
     }
 
     init(_ reader: inout RowReader) throws(RowError) {
         (source, subject, shown) = (try reader.sortable64(), try reader.sortable64(), try reader.sortable64())
-        (group, isCurrent) = (try reader.count(), try reader.byte() != 0)
+        group = try reader.count()
+        let flags = try reader.byte()
+        isCurrent = flags & 1 != 0
+        isAwaited = flags & 2 != 0
+        showsVersion = flags & 4 != 0
+        if !reader.isAtEnd { version = try reader.signed() }
     }
 
     func write(to writer: inout RowWriter) {
         for hash in [source, subject, shown] { writer.sortable(hash) }
         writer.number(group)
-        writer.byte(isCurrent ? 1 : 0)
-    }
-}
-
-/// The change sources of one host on which a pass relies.
-struct RefreshedSources: Sendable {
-    var keys: Set<UInt64> = []
-
-    /// Whether the pass may skip the page.
-    func vouch(for page: PageRow, _ pass: HistoryPass) -> Bool {
-        guard let coverage = page.coverage, coverage.isCurrent, keys.contains(coverage.source) else {
-            return false
-        }
-        let awaitsRemoval = page.goneSince != 0 && page.itemCount > 0
-        return !page.isFailing && !page.isHeld && !awaitsRemoval && page.readAt >= pass.restoredAt
-            && !pass.isUndelivered(page.sentAt)
-    }
-}
-
-extension RefreshedSources {
-    init(of host: UInt64, _ pass: HistoryPass) throws(StoreError) {
-        self.init(keys: Set(try pass.sources(of: host).filter(pass.reliesOn).map(\.key)))
+        writer.byte((isCurrent ? 1 : 0) | (isAwaited ? 2 : 0) | (showsVersion ? 4 : 0))
+        writer.signed(version)
     }
 }
 

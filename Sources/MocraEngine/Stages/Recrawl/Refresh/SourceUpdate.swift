@@ -32,7 +32,7 @@ struct SourceUpdate: Sendable {
         let key = pass.keys.row(.source, SourceRow.id(stored.key, host: host))
         let pages = try await pages(of: stored.key)
         guard pages.count > 0 || !isStored else { return try await commit { $0.delete(key) } }
-        let isFull = stored.scope != sweeper.sourceScope || pass.needsAllPages || pass.confirmsRemovals
+        let isFull = stored.scope != pass.linkScope || pass.needsAllPages || pass.confirmsRemovals
         // More requests than pages would cost more than a full pass.
         var reading = SourceReading(
             since: isFull ? nil : stored.position, fullPassAt: stored.fullPassAt,
@@ -122,28 +122,31 @@ struct SourceUpdate: Sendable {
         var skipped = 0
         let sources = RefreshedSources(keys: [source])
         try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
-            var keys: [[UInt8]] = []
+            var edits: [(id: HistoryKeys.ID, isNamed: Bool, version: Int64?)] = []
             for (id, page) in rows where page.triedAt < pass.stamp {
-                guard let coverage = page.coverage, coverage.source == source, coverage.isCurrent else {
-                    continue
+                guard let coverage = page.coverage, coverage.source == source else { continue }
+                let isNamed = reading.names(coverage, hasItem: page.itemCount > 0)
+                let version = coverage.showsVersion ? nil : reading.versions[coverage.subject]?.number
+                if isNamed || version ?? coverage.version != coverage.version {
+                    edits.append((id, isNamed, version))
                 }
-                let isMissing = coverage.subject != 0 && reading.existing?.contains(coverage.subject) == false
-                // A dropped copy stays one when the page that it shows is edited.
-                if isMissing || reading.changed.contains(coverage.subject)
-                    || page.itemCount > 0 && reading.changed.contains(coverage.shown)
-                {
-                    keys.append(pass.keys.row(.page, id))
-                } else if sources.vouch(for: page, pass) {
-                    skipped += page.itemCount
-                }
+                if !isNamed, sources.vouch(for: page, id, pass) { skipped += page.itemCount }
             }
-            guard !keys.isEmpty else { return }
-            try await commit { [keys] rows throws(StoreError) in
-                for key in keys {
-                    guard var page: PageRow = try rows.row(key) else { continue }
-                    page.coverage?.isCurrent = false
-                    rows.put(key, page)
+            guard !edits.isEmpty else { return }
+            try await commit { [edits] rows throws(StoreError) in
+                var filer = try PageFiler(host: host, pass, rows)
+                for (id, isNamed, version) in edits {
+                    guard var page: PageRow = try rows.row(pass.keys.row(.page, id)) else { continue }
+                    if let version { page.coverage?.version = version }
+                    if isNamed {
+                        let hasItem = page.itemCount > 0
+                        page.coverage?.isCurrent = false
+                        page.coverage?.isAwaited = hasItem
+                        filer.expedite(&page, id, isStale: true)
+                    }
+                    rows.put(pass.keys.row(.page, id), page)
                 }
+                try filer.save()
             }
         }
         return skipped
@@ -158,21 +161,13 @@ struct SourceUpdate: Sendable {
 }
 
 extension HistorySweeper {
-    /// A digest of what decides which links a pass follows. A pass that skips pages cannot see their links.
-    var sourceScope: UInt64 {
-        let profile = context.plan.configuration.frontier.profile
-        return "\(pass.scope) \(pass.actionRule) \(pass.module.scope.definition) \(profile)"[...].stableHash
-    }
-
     /// Moves the change sources to where this pass has found them, unless it has left URLs unfetched.
     func advanceSources() async throws {
-        guard pass.wantsDocuments else { return }
-        let skips = await services.progress().skips
-        guard [.budget, .blocked, .withdrawn].allSatisfy({ skips[$0, default: 0] == 0 }) else { return }
+        guard pass.wantsDocuments, await hasFetchedAll() else { return }
         try await forEachHost { host in
             var changes = StoreBatch()
             for var source in try pass.sources(of: host) where source.passStamp == pass.stamp {
-                source.advance(scope: sourceScope)
+                source.advance(scope: pass.linkScope)
                 changes.put(
                     HistoryKeys.table, pass.keys.row(.source, SourceRow.id(source.key, host: host)),
                     source.bytes)

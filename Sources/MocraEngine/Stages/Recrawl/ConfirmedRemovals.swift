@@ -1,0 +1,79 @@
+import MocraFastPath
+
+/// Removes the items of the pages that a limited pass has confirmed to be missing. It reads only their rows.
+///
+/// Errors: as `HistorySweeper`.
+struct ConfirmedRemovals: Sendable {
+    let sweeper: HistorySweeper
+
+    private var pass: HistoryPass { sweeper.pass }
+
+    func remove() async throws {
+        var warnings = WarningTable()
+        var previous: UInt64?
+        while let host = try pass.reader.host(after: previous, .missing) {
+            let isWithheld = try await isMassRemoval(on: host) && !pass.confirmsRemovals
+            try await pass.reader.forEachChunk(.missing, of: host, as: MissingRow.self) { rows in
+                try await remove(rows, isWithheld: isWithheld, &warnings)
+            }
+            previous = host
+        }
+        sweeper.recrawl.setWarnings(warnings.sorted, module: sweeper.module, of: .remove)
+    }
+
+    /// Whether much of the host is missing, or of the pages that the pass has read in their ordinary turn.
+    private func isMassRemoval(on host: UInt64) async throws -> Bool {
+        let site = try pass.reader.site(host)
+        if site.stamp == pass.stamp, site.sampledGone >= 5,
+            RemovalMachine.isMass(site.sampledGone, of: site.sampled)
+        {
+            return true
+        }
+        var count = 0
+        try await pass.reader.forEachChunk(.missing, of: host, as: MissingRow.self) { rows in
+            count += try rows.count { try pass.reader.page($0.id)?.itemCount ?? 0 > 0 }
+        }
+        return RemovalMachine.isMass(count, of: max(count, site.pages))
+    }
+
+    private func remove(
+        _ rows: [(id: HistoryKeys.ID, row: MissingRow)], isWithheld: Bool, _ warnings: inout WarningTable
+    ) async throws {
+        var machine = RemovalMachine(pass, at: pass.now, isComplete: false, confirms: pass.confirmsRemovals)
+        var items: [(id: HistoryKeys.ID, row: ItemRow)] = []
+        var (emptied, finished): ([HistoryKeys.ID], [HistoryKeys.ID]) = ([], [])
+        for (id, missing) in rows {
+            let own = try self.items(of: id, count: missing.itemCount)
+            if own.isEmpty { finished.append(id) }
+            items += own.filter { $0.row.kind == .removed }
+            guard let page = try pass.reader.page(id), page.itemCount > 0, page.goneSince != 0,
+                page.readAt == pass.stamp, missing.isConfirmed || pass.confirmsRemovals
+            else { continue }
+            if isWithheld, let host = own.first?.row.host {
+                warnings.add(.removalsWithheld(1, host: host, example: page.url))
+                continue
+            }
+            machine.add(page, id)
+            items += own.filter { $0.row.kind != .removed }
+            emptied.append(id)
+        }
+        if let name = items.first?.row.host {
+            try await sweeper.edit(items, named: name, machine, removes: true)
+            try await sweeper.edit(pages: emptied, named: name, machine) { _, _ in .empty }
+        }
+        guard !finished.isEmpty else { return }
+        try await sweeper.recrawl.commit(host: "", pass) { [pass, finished] rows in
+            for id in finished { rows.delete(pass.keys.row(.missing, id)) }
+            return HistoryResult()
+        }
+    }
+
+    /// The rows of a page's items that have no key of their own.
+    private func items(of page: HistoryKeys.ID, count: Int) throws -> [(id: HistoryKeys.ID, row: ItemRow)] {
+        try (0..<count).compactMap { position in
+            let id = HistoryKeys.ID(host: page.host, hash: pass.key(ofItemAt: position, on: page))
+            let row: ItemRow? = try pass.reader.row(pass.keys.row(.item, id))
+            return row.map { (id, $0) }
+        }
+    }
+}
