@@ -1,6 +1,6 @@
 extension CompiledModule {
     /// Whether it only follows links, with no requests of an author's making.
-    package var isSiteCrawl: Bool { middleware == nil && nodes[0].traits.contains(.followsEveryLink) }
+    var isSiteCrawl: Bool { middleware == nil && nodes[0].traits.contains(.followsEveryLink) }
 
     package var checksLinks: Bool { (isList ? nodes.last : nodes.first)?.rules?.reach == .beyondScope }
 

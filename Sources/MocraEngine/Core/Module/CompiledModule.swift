@@ -404,7 +404,7 @@ package final class CompiledModule: Sendable {
     }
 
     /// Whether its first step is a `ListStep`.
-    package var isList: Bool { nodes[0].rules?.reach == .listInput }
+    var isList: Bool { nodes[0].rules?.reach == .listInput }
 
     /// Whether each seed stands for itself, and adds nothing to the sites of the others.
     var hasUnrelatedSeeds: Bool { isList }

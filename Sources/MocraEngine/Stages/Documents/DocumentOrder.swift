@@ -30,7 +30,7 @@ final class DocumentOrder: Feature {
             ordering.leavesURLsOut = settings.wantsDocuments
             if settings.ranksLinks { ordering.annotatedPriority = { LinkNote($0)?.priority(of: $0.url) } }
         }
-        isWatched = context.modules.map { !$0.nodes.isEmpty && $0.isSiteCrawl && !$0.checksLinks }
+        isWatched = context.modules.map { !$0.nodes.isEmpty && $0.has(.followsPageLinks) && !$0.checksLinks }
         guard isWatched.contains(true), context.limits.frontier.maxDepth != 0, !context.plan.isStanding else {
             return nil
         }

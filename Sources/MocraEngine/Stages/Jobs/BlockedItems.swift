@@ -117,7 +117,8 @@ final class BlockedItems: Feature {
             previous = host
             try Task.checkCancellation()
             // A list's items are stored under their inputs' hosts, from which they may have been redirected.
-            guard try pass.module.isList || firstItem(of: host, pass).map(isBlocked) == true else { continue }
+            guard try pass.module.has(.answersInputs) || firstItem(of: host, pass).map(isBlocked) == true
+            else { continue }
             try await pass.reader.forEachChunk(.item, of: host, as: ItemRow.self) { rows in
                 let blocked: [Item] = rows.filter { isBlocked($0.row) }
                 count += blocked.count

@@ -21,6 +21,7 @@ extension HistorySweeper {
                 let due = rows.filter { $0.row.heldAt <= deadline }
                 var releases: [HistoryKeys.ID: Release] = [:]
                 for (id, change) in due where try !machine.withholds(change) && isCurrent(id) {
+                    guard try change.leadsToContent(in: pass) else { continue }
                     releases[id] = try await release(change, id, &copies)
                 }
                 try await copies.storeLessons()
@@ -105,6 +106,7 @@ extension HistorySweeper {
         guard let release, release.digest == change.item.digest else { return }
         page.isHeld = false
         page.isFailing = false
+        if change.forwardTarget != nil { page.hasContent = false }
         rows.delete(key)
         defer { rows.put(pageKey, page) }
         guard let line = release.line else {

@@ -215,7 +215,7 @@ struct HistorySweeper: Sendable {
     private func removeFiles(of items: [(id: HistoryKeys.ID, row: ItemRow)], _ machine: RemovalMachine)
         async throws -> [HistoryKeys.ID: [UInt8]]
     {
-        guard let markdown = pass.markdown, pass.module.isSiteCrawl else { return [:] }
+        guard let markdown = pass.markdown, pass.module.has(.followsPageLinks) else { return [:] }
         var named: [HistoryKeys.ID: [UInt8]] = [:]
         for (id, item) in items {
             guard let page = try page(of: item, id.host, machine), let url = try? WebURL(page.url),

@@ -165,6 +165,13 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
             return .failRun(.store(error))
         }
         attempt.changes.append(change(recording: visit, pass))
+        if let disproved = attempt.notes[.disprovedPages] {
+            attempt.changes.append(
+                change(host: attempt.url.host, step: 0, pass) { rows throws(StoreError) in
+                    try disproved.withdraw(from: pass, rows)
+                    return HistoryResult()
+                })
+        }
         noteEnd(of: attempt, visit, pass)
         return verdict
     }
@@ -177,7 +184,7 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
         // The page keeps its place in the schedule.
         case .filter(.budget) where pass.plan.isScheduled && pass.isFed: return nil
         // The redirect's target continues the input.
-        case .commit where pass.module.isList && attempt.next != nil: return nil
+        case .commit where pass.module.has(.answersInputs) && attempt.next != nil: return nil
         case .commit where page.fallsBackFor == 0: return compare(attempt, pass)
         case .deadLetter: return PageVisit(.failed, of: page, depth: depth, pass)
         case .filter where attempt.gaps.doubts != 0: return PageVisit(.failed, of: page, depth: depth, pass)
@@ -264,6 +271,7 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
         // The item of a file that cannot be fetched still exists, and says what went wrong.
         if attempt.rules?.reach == .itemFile, !attempt.output.items.isEmpty { outcome = .content }
         var visit = PageVisit(outcome, of: page, depth: depth, pass)
+        if outcome == .temporaryRedirect { visit.forwardTarget = attempt.reading.forward?.target }
         if RepeatedRequest.dueTime(of: page) != nil, pass.revisits == nil, attempt.record.error == nil {
             attempt.gaps.remove { $0.code.hasPrefix("pagination_") }
         }
@@ -283,7 +291,7 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
                 visit.outcome = .failed
             }
         case .gone, .failed, .refused:
-            guard pass.module.isList else { break }
+            guard pass.module.has(.answersInputs) else { break }
             var warnings: [CrawlWarning] = []
             visit.items = pass.items(
                 of: attempt.output, on: visit.id, step: page.nodeIndex, &warnings, url: page.request.url)
@@ -339,6 +347,8 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
             if let row = pass.schedule?.apply(rows, result, stores: rows.isFirstInBatch) {
                 try rows.change(&batch) { rows.put(pass.keys.scheduleRow, bytes: row.bytes) }
             }
+            // A confirmed removal is a success, and the next pass would not report it again.
+            if result.counts.removed > 0 { context.outputs.hold?.release() }
             effects.warnings += result.warnings
             effects.droppedCount += result.droppedCount
             if result.counts != ChangeCounts() {

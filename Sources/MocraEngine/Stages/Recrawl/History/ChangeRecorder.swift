@@ -68,6 +68,7 @@ struct ChangeRecorder {
             isRead = false
             for item in visit.items { try items.record(item) }
         case .failed: (isRead, page.isFailing) = (false, true)
+        case .temporaryRedirect where mayHaveMoved: try holdForward()
         // Login forms, challenges and maintenance pages are reached by such redirects.
         case .refused where page.hasContent, .temporaryRedirect where page.hasContent:
             (isRead, page.isFailing) = (false, now - page.readAt < HistoryPass.horizonMs)
@@ -127,6 +128,33 @@ struct ChangeRecorder {
         else { return false }
         return visit.page.isStart
             || RepeatedRequest.dueTime(of: visit.page) == nil && !visit.page.request.has(.guessed)
+    }
+
+    /// Whether a page with an item now forwards, in a pass that will judge its held changes.
+    private var mayHaveMoved: Bool {
+        visit.forwardTarget != nil && page.hasContent && page.itemCount == 1 && visit.items.count == 1
+            && !pass.isPartial
+    }
+
+    private mutating func holdForward() throws(StoreError) {
+        let key = pass.keys.row(.held, visit.id)
+        let stored: SketchRow? = try rows.row(pass.keys.row(.sketch, visit.id))
+        let sketch: TextSketch = stored?.sketch ?? TextSketch(bits: visit.id.hash.low)
+        // A confirmation makes each page a group of its own.
+        let end: UInt64 =
+            pass.confirmsRemovals ? visit.id.hash.low : visit.forwardTarget?.fingerprint.low ?? 0
+        var change = HeldChange(
+            url: url.href, step: items.step, visit.items[0], text: end, sketch: sketch, previous: sketch,
+            heldAt: now)
+        if page.isHeld, let earlier: HeldChange = try rows.row(key), earlier.text == end {
+            (change.heldAt, change.isWithheld) = (earlier.heldAt, earlier.isWithheld)
+        }
+        rows.put(key, change)
+        page.isHeld = true
+        page.isFailing = now - change.heldAt < HistoryPass.horizonMs
+        page.validators = Validators()
+        // Its target must not pass for a copy of it.
+        recordText()
     }
 
     private mutating func recordGone() {

@@ -78,7 +78,7 @@ struct HistoryPass: Sendable {
             (node.itemKey ?? module.itemKey).flatMap { $0.isEmpty ? nil : $0.map(ChangeItem.quoted) }
         }
         var noise = Self.siteNoise + Self.siteContent + (module.changes?.ignoredFields ?? [])
-        if module.isList { noise += ListStep.inputFieldNames }
+        if module.has(.answersInputs) { noise += ListStep.inputFieldNames }
         if module.nodes.contains(where: { $0.rules?.saving?.fillsShards == true }) {
             // Each pass may put the same file in another shard.
             noise += SavedFile.sampleFieldNames + ["path"]
@@ -130,7 +130,7 @@ struct HistoryPass: Sendable {
         // The number is that of the rules for views and copies.
         if wantsDocuments { digest = ~digest &+ 1 }
         // An input's validators are only for the URL that sent them.
-        if module.isList { return digest &+ page.request.url.fingerprint.low }
+        if module.has(.answersInputs) { return digest &+ page.request.url.fingerprint.low }
         for (name, value) in page.request.metaAndNotes where name != RepeatedRequest.note.key.storedName {
             digest &+= HistoryKeys.hash("\(name)\0\(value)").low
         }

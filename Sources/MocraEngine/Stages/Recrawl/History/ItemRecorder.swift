@@ -90,7 +90,7 @@ struct ItemRecorder {
     private func identifying(_ found: PageVisit.Item) -> [UInt8] {
         let path: String? = pass.markdown == nil ? nil : MarkdownFile.path(inItem: found.line)
         // A list's rows are valid JSON.
-        guard pass.module.isList,
+        guard pass.module.has(.answersInputs),
             let input = (try? JSONDocument(found.line.span, faults: ExtractionFaults()))?.root["input"]?.text
         else { return Self.json(url: url.href, path: path) }
         return Self.json(url: url.href, input: input, path: path)

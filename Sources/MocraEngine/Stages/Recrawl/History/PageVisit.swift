@@ -5,7 +5,7 @@ struct PageVisit: Sendable {
     enum Outcome: Sendable {
         case content
         case notModified
-        /// Status 404 or 410.
+        /// `FetchRecord.isMissing`.
         case gone
         case permanentRedirect
         case temporaryRedirect
@@ -57,6 +57,8 @@ struct PageVisit: Sendable {
     var isUnindexed: Bool = false
     var document: DocumentText?
     var heldCopy: HeldCopy?
+    /// Set if it is a `temporaryRedirect` because the page only forwards there.
+    var forwardTarget: WebURL?
     var coverage: PageCoverage?
     /// Whether the pass reads all pages of the source that covers it.
     var isInFullPass: Bool = false
@@ -72,7 +74,7 @@ struct PageVisit: Sendable {
         id = pass.id(of: page.request, step: page.nodeIndex)
         guard RepeatedRequest.dueTime(of: page) == nil else { return }
         // Only its list decides whether an input is fetched.
-        guard !pass.module.isList else {
+        guard !pass.module.has(.answersInputs) else {
             request = []
             return
         }
@@ -93,13 +95,13 @@ struct PageVisit: Sendable {
 
     static func outcome(of record: FetchRecord, wasParsed: Bool, isRedirected: Bool) -> Outcome {
         switch record.status {
+        case _ where record.isMissing: .gone
         case 200..<300 where wasParsed: .content
         // A search for sitemaps has read the frontier's robots.txt.
         case 0 where wasParsed: .content
-        // Middleware has replaced the request.
+        // The page forwards, or middleware has replaced the request.
         case let status where isRedirected && !Redirects.statuses.contains(status): .temporaryRedirect
         case 304: .notModified
-        case 404, 410: .gone
         case 301 where isRedirected, 308 where isRedirected: .permanentRedirect
         case 300..<400 where isRedirected: .temporaryRedirect
         default: .failed
@@ -114,7 +116,7 @@ struct PageVisit: Sendable {
         // The item of a file comes from another page.
         if module.nodes[page.nodeIndex].rules?.reach != .itemFile { reading = output.notes[.reading] }
         replacement = output.notes[.replacement]
-        isUnindexed = module.isSiteCrawl && output.skips[.noindex] != nil
+        isUnindexed = module.has(.followsPageLinks) && output.skips[.noindex] != nil
         itemStep = output.itemStep.flatMap(module.nodeIndex) ?? page.nodeIndex
         items = pass.items(of: output, on: id, step: itemStep, &warnings, url: url)
         if items.count == 1 { (document, heldCopy) = (output.notes[.document], output.notes[.heldCopy]) }

@@ -24,7 +24,7 @@ struct CarriedQueue {
 
     /// Nil for a module, whose pages are reached through their links.
     init?(_ sweeper: HistorySweeper) {
-        guard sweeper.pass.module.listsPages, !sweeper.pass.module.isList,
+        guard sweeper.pass.module.listsPages, !sweeper.pass.module.has(.answersInputs),
             let schedule = sweeper.pass.schedule
         else { return nil }
         pass = sweeper.pass

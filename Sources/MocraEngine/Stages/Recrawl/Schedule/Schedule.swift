@@ -117,7 +117,9 @@ final class Schedule: Sendable {
 
 extension HistoryPass {
     /// Whether a feeder queues the known pages. A module's pages may depend on those that led to them.
-    var isFed: Bool { revisits != nil || plan.isScheduled && module.listsPages && !module.isList }
+    var isFed: Bool {
+        revisits != nil || plan.isScheduled && module.listsPages && !module.has(.answersInputs)
+    }
 
     /// The priority of a module's page in a limited pass: 0 for a new one, and else lower the less urgent.
     func priority(of page: PendingRequest) -> Int {
