@@ -45,7 +45,8 @@ public struct FetchStream: ~Copyable, Sendable {
     /// Whether the body was truncated at its limit. Valid once `next` has returned nil.
     public borrowing func isTruncated() -> Bool { mailbox.isTruncated }
 
-    /// Lets the body take any time. The idle timeout and the minimum rate still apply.
+    /// Lets the body take any time. The idle timeout and the minimum rate still apply. The reader writes the
+    /// body to disk, so only the stream's buffers stay reserved.
     package borrowing func liftTotalTimeout() { mailbox.liftTotalTimeout() }
 
     deinit { mailbox.abandon() }

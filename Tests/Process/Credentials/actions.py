@@ -66,6 +66,7 @@ ACTING = {
     "/?style=split": ("Split", 'class="button"'),
     "/user/settings": ("Settings", ""),
     "/de/settings/keys": ("Keys", ""),
+    "/accounts/change-password/": ("Password", ""),
     "/users/ann/preferences": ("Ann", ""),
     "/admin/": ("Site", ""),
     "/blog/wp-admin/index.php": ("Blog", ""),

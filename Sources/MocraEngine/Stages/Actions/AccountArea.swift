@@ -8,7 +8,7 @@ struct AccountArea {
     /// These are areas wherever they occur.
     private static let applicationPaths: Set<String> = ["wpadmin", "admincp", "modcp", "specialpreferences"]
     /// These are areas directly below an account.
-    private static let secrets: Set<String> = ["security", "password", "tokens", "apikey", "apikeys"]
+    private static let secrets: Set<String> = ["security", "tokens", "apikey", "apikeys"]
     private static let ownAccount: Set<String> = ["my", "me", "myaccount", "profile", "member", "u"]
 
     private static let fields = HTMLSelector(
@@ -86,7 +86,9 @@ struct AccountArea {
         if name == "staff" {
             return index == root && (isLabelled || !isLast && names[index + 1] == "dashboard") ? true : nil
         }
-        if secrets.contains(name) || name == "account" && parent == "my" && isLast {
+        if secrets.contains(name) || name.contains("password")
+            || name == "account" && parent == "my" && isLast
+        {
             return isAccount(index - 1) ? true : nil
         }
         // `/tag/settings` is about its name.
