@@ -30,13 +30,15 @@ def main() -> None:
     parser.add_argument("archive", type=Path, help="the .warc.gz file to write")
     parser.add_argument("--copies", type=int, default=1, help="of each page, with distinct URLs and bodies")
     parser.add_argument("--limit", type=int, help="take only the first pages")
+    parser.add_argument("--own-urls", action="store_true", help="keep each page's URL; for one copy")
     options = parser.parse_args()
     with lzma.open(options.pages) as lines:
-        pages = [json.loads(line)["html"].encode(errors="replace") for line in lines][: options.limit]
+        pages = [json.loads(line) for line in lines][: options.limit]
     with options.archive.open("wb") as archive:
         for copy in range(options.copies):
-            for number, html in enumerate(pages):
-                archive.write(record(f"https://site{number}.test/{copy}", html + b"<!-- %d -->" % copy))
+            for number, page in enumerate(pages):
+                url = page["url"] if options.own_urls else f"https://site{number}.test/{copy}"
+                archive.write(record(url, page["html"].encode(errors="replace") + b"<!-- %d -->" % copy))
 
 
 if __name__ == "__main__":
