@@ -254,6 +254,12 @@ public struct JSONWriter: Sendable {
                 runStart = position
                 continue
             }
+            if isValid, byte != 0xE2 {
+                // In valid text, only that byte begins a character beyond ASCII that is escaped.
+                let run = unsafe text[position...].prefix { $0 >= 0x80 && $0 != 0xE2 }
+                position += unsafe run.count
+                continue
+            }
             let length = unsafe Self.sequenceLength(text, at: position)
             if !isValid, length < 0 {
                 bytes.append(bytes: all.extracting(runStart..<position))
