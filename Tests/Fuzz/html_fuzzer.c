@@ -112,6 +112,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size) {
     // Fewer than 16 readable bytes take the scalar path.
     size_t plain = mocra_html_plain_path_length(data, size, size);
     if (size > 15) REQUIRE(mocra_html_plain_path_length(data, 15, 15) == (plain < 15 ? plain : 15));
+    if (mocra_html_is_serialized_url(data, size)) REQUIRE(memchr(data, ' ', size) == NULL);
     bool is_xml = size % 4 == 0;
     REQUIRE(links_hash(data, size, is_xml, true) == links_hash(data, size, is_xml, false));
     free(data);

@@ -11,6 +11,7 @@
 #include "mocra_html_link_tokens.h"
 #include "mocra_html_reader.h"
 #include "mocra_html_selector.h"
+#include "mocra_html_tags.h"
 #include "mocra_html_text.h"
 
 #define REQUIRE(condition) require((condition), #condition, __LINE__)
@@ -91,6 +92,20 @@ static void check_link_tokens(const uint8_t *data, size_t size, bool is_xml) {
     mocra_html_tree_free(&tree);
 }
 
+// Identical tags share their entry, so a value may be the same bytes in another place.
+static void check_tags(const mocra_html_tree *tree) {
+    REQUIRE(mocra_html_tree_tags(tree) != NULL);
+    for (uint32_t node = 0; node < tree->count; node++) {
+        for (mocra_html_name name = 0; !tree->nodes[node].is_text && name < MOCRA_NAME_DATA_TEST; name++) {
+            mocra_html_range indexed = mocra_html_tree_value(tree, node, name);
+            mocra_html_range direct = mocra_html_tree_read_value(tree, node, name);
+            uint32_t length = direct.end - direct.start;
+            REQUIRE((indexed.start == 0) == (direct.start == 0) && indexed.end - indexed.start == length);
+            REQUIRE(memcmp(tree->data + indexed.start, tree->data + direct.start, length) == 0);
+        }
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size) {
     const uint8_t *line_end = size > 0 ? memchr(input, '\n', size) : NULL;
     size_t length = line_end != NULL ? (size_t)(line_end - input) : 0;
@@ -108,6 +123,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size) {
     else
         REQUIRE(mocra_html_tree_init(&tree, data, size - start, start % 2 == 1) == 0);
     uint32_t count = check_tree(&tree, size - start);
+    check_tags(&tree);
     check_collapsed(data, size - start);
     check_link_tokens(data, size - start, start % 2 == 1);
     mocra_html_selector *selector;

@@ -1,9 +1,10 @@
 package import MocraFastPath
+internal import Synchronization
 
 /// The links of a page in document order, each of which is a valid http or https URL.
 ///
-/// Shape: a plain reference (`PlainReference`) stays bytes in an arena until its URL is asked for. Others are
-/// resolved when they are added.
+/// Shape: a plain reference (`PlainReference`) stays bytes in an arena until its URL is asked for, and so
+/// does an absolute URL that is known to be valid. Others are resolved when they are added.
 ///
 /// Guard of `@unchecked Sendable`: only its builder changes it, before it is shared.
 package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
@@ -14,6 +15,12 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
         case resolved(UInt32)
     }
 
+    private enum Other: Sendable {
+        case parsed(WebURL)
+        /// A range of the arena.
+        case serialized(Range<Int>)
+    }
+
     private struct Entry: Sendable {
         let target: Target
         let kind: PageLink.Kind
@@ -22,8 +29,9 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
     }
 
     package let base: WebURL
-    /// The URLs of the links that are not plain.
-    package private(set) var resolved: [WebURL] = []
+    /// The links that are not plain, and their URLs once those have been asked for.
+    private var others: [Other] = []
+    private let otherURLs = Mutex<[WebURL]>([])
     /// If true, a link leads to another path on the host of `base`.
     package private(set) var leavesBase: Bool = false
     package private(set) var hasNofollow: Bool = false
@@ -66,29 +74,49 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
 
     @inline(never)
     private func append(parsing range: Range<Int>, kind: PageLink.Kind, nofollow: Bool) -> Int? {
+        let arena = arena
+        if arena.span.extracting(range).isSerializedURL(in: queryEncoding) {
+            append(.serialized(range), kind: kind, nofollow: nofollow)
+            return range.count
+        }
         // A crawl only counts invalid references, so the error is dropped.
         guard let url = try? parse(range) else { return nil }
-        append(url, kind: kind, nofollow: nofollow)
+        append(.parsed(url), kind: kind, nofollow: nofollow)
         return url.href.utf8.count
     }
 
-    private func append(_ url: WebURL, kind: PageLink.Kind, nofollow: Bool) {
+    private func append(_ other: Other, kind: PageLink.Kind, nofollow: Bool) {
         if nofollow { hasNofollow = true }
-        entries.append(Entry(target: .resolved(UInt32(resolved.count)), kind: kind, nofollow: nofollow))
-        resolved.append(url)
+        entries.append(Entry(target: .resolved(UInt32(others.count)), kind: kind, nofollow: nofollow))
+        others.append(other)
     }
 
     package func prepend(_ link: PageLink) {
-        let target = Target.resolved(UInt32(resolved.count))
+        let target = Target.resolved(UInt32(others.count))
         entries.insert(Entry(target: target, kind: link.kind, nofollow: link.nofollow), at: 0)
-        resolved.append(link.url)
+        others.append(.parsed(link.url))
     }
 
     func removeLast() {
-        if case .resolved = entries.removeLast().target { resolved.removeLast() }
+        if case .resolved = entries.removeLast().target { others.removeLast() }
     }
 
     // MARK: Reading
+
+    /// The URLs of the links that are not plain. Complexity: parses some of them, the first time.
+    package var resolved: [WebURL] {
+        guard !others.isEmpty else { return [] }
+        return otherURLs.withLock { urls in
+            guard urls.count != others.count else { return urls }
+            urls = others.map { other in
+                switch other {
+                case .parsed(let url): url
+                case .serialized(let range): parse(valid: range)
+                }
+            }
+            return urls
+        }
+    }
 
     package var startIndex: Int { 0 }
     package var endIndex: Int { entries.count }
@@ -109,7 +137,7 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
             case .plain(_, let start, let end):
                 _ = kept.append(Int(start)..<Int(end), kind: entry.kind, nofollow: entry.nofollow)
             case .resolved(let index):
-                kept.append(resolved[Int(index)], kind: entry.kind, nofollow: entry.nofollow)
+                kept.append(others[Int(index)], kind: entry.kind, nofollow: entry.nofollow)
             }
         }
         return kept
@@ -176,12 +204,15 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
         switch target {
         case .resolved(let index): return resolved[Int(index)]
         case .plain(let plain, let start, let end):
-            let range = Int(start)..<(withFragment ? Int(end) : Int(start) + Int(plain.end))
-            do {
-                return try parse(range)
-            } catch {
-                preconditionFailure("a plain reference does not resolve: \(error)")
-            }
+            return parse(valid: Int(start)..<(withFragment ? Int(end) : Int(start) + Int(plain.end)))
+        }
+    }
+
+    private func parse(valid range: Range<Int>) -> WebURL {
+        do {
+            return try parse(range)
+        } catch {
+            preconditionFailure("a reference that was found valid does not resolve: \(error)")
         }
     }
 }

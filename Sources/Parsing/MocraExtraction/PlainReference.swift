@@ -89,3 +89,13 @@ struct PlainReference: Sendable {
         return level < base.directoryEnds.count ? (Int(base.directoryEnds[level]), start) : nil
     }
 }
+
+extension Span<UInt8> {
+    /// Whether a reference is an http or https URL that parsing would give back unchanged. False if in doubt.
+    func isSerializedURL(in queryEncoding: URLQueryEncoding) -> Bool {
+        guard queryEncoding == .utf8, count <= PlainReference.bytesMax else { return false }
+        return unsafe withUnsafeBufferPointer {
+            unsafe mocra_html_is_serialized_url($0.baseAddress, $0.count)
+        }
+    }
+}

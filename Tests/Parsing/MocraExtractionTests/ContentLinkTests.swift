@@ -17,6 +17,9 @@ import Testing
         let document = HTMLDocument(
             "<a href=\"\(reference)\">link</a>", url: try WebURL("https://example.org/"))
         let expected = try WebURL(reference).href
+        let source = document.source
+        let facts = unsafe HTMLExtractor.facts(of: source.span.bytes, documentURL: document.url, charset: nil)
+        #expect(facts.links.map(\.url.href) == [expected])
         #expect(document.content(as: .html, .wholePage).body.contains("href=\"\(expected)\""))
     }
 }

@@ -83,7 +83,7 @@ struct BylineSearch: ~Escapable {
 
     /// Searches near `heading`, or else near the start of the main content.
     static func run(
-        in tree: PageTree, keep: Span<UInt8>, heading: Node?, site: Site, facts: inout DeclaredFacts
+        in tree: PageTree, main: MainContent, heading: Node?, site: Site, facts: inout DeclaredFacts
     ) {
         let declared = facts[.author]
         let language = facts[.language]
@@ -96,7 +96,10 @@ struct BylineSearch: ~Escapable {
         var search = BylineSearch(
             tree, language: language.span, isMonthFirst: facts.isMonthFirst, author: author,
             date: Finding(score: isDated ? Score.settled : Score.floor))
-        search.read(around: tree.textCount(before: heading, keep: keep), isHeading: heading != nil)
+        let anchor =
+            heading.flatMap { heading in tree.textCount { $0 == heading } }
+            ?? tree.textCount { tree[$0].isText && !tree.isBlank($0) && main.has($0) }
+        search.read(around: anchor ?? 0, isHeading: heading != nil)
         let name = search.author.value
         let date = search.date.value
         // Without a date, a name far from the headline is more often a reviewer's or the author of a teaser.
@@ -362,19 +365,17 @@ extension PageTree {
         return next == 0 ? nil : next
     }
 
-    /// The number of visible texts before a heading, or else before the main content.
-    fileprivate func textCount(before heading: Node?, keep: Span<UInt8>) -> Int {
+    /// The number of visible texts before the first visible node that is wanted; nil if there is none.
+    @inline(__always)
+    fileprivate func textCount(before isWanted: (Node) -> Bool) -> Int? {
         var position = 0
-        var content: Int?
         var node: Node = 0
-        while heading != nil || content == nil, let next = nextVisible(after: node) {
+        while let next = nextVisible(after: node) {
             node = next
-            if node == heading { return position }
-            guard self[node].isText, !source(node).isAllSpace else { continue }
-            if content == nil, keep[Int(node)] != 0 { content = position }
-            position += 1
+            if isWanted(node) { return position }
+            if self[node].isText, !source(node).isAllSpace { position += 1 }
         }
-        return content ?? 0
+        return nil
     }
 
     /// Applications print the time of the request in the page's footer, or call it the current time. A footer

@@ -4,13 +4,20 @@ internal import CMocraHTML
 struct HeadlineChooser: ~Escapable {
     private enum Place { case unmarked, banner, content }
 
+    /// A heading with its score. An `h1` has a bonus if it is in the main content.
+    private struct Candidate {
+        let node: Node
+        let score: Int
+        var bonus = 0
+    }
+
     private static let headingsMax = 48
     private static let headlineBytesMax = 500
     private static let titlePartsMax = 8
     private static let siteNameWordsMax = 5
 
     private let tree: PageTree
-    private let keep: Span<UInt8>
+    private let main: MainContent
     private let site: Site
     /// The whole `title` element.
     private let title: Bytes
@@ -20,22 +27,22 @@ struct HeadlineChooser: ~Escapable {
     private let shortTitle: Bytes
 
     /// `heading` is the element that shows the headline.
-    static func choose(in tree: PageTree, keep: Span<UInt8>, site: Site, facts: DeclaredFacts) -> (
+    static func choose(in tree: PageTree, main: MainContent, site: Site, facts: DeclaredFacts) -> (
         text: [UInt8], heading: Node?
     ) {
         let title = facts[.title]
         let shared = facts[.sharedTitle]
         let linked = facts[.headline]
         return HeadlineChooser(
-            tree, keep: keep, site: site, title: title.span, shared: shared.span, linked: linked.span
+            tree, main: main, site: site, title: title.span, shared: shared.span, linked: linked.span
         ).choose()
     }
 
-    @_lifetime(copy tree, copy keep, copy site, copy title, copy shared, copy linked)
-    private init(_ tree: PageTree, keep: Span<UInt8>, site: Site, title: Bytes, shared: Bytes, linked: Bytes)
+    @_lifetime(copy tree, copy site, copy title, copy shared, copy linked)
+    private init(_ tree: PageTree, main: MainContent, site: Site, title: Bytes, shared: Bytes, linked: Bytes)
     {
         self.tree = tree
-        self.keep = keep
+        self.main = main
         self.site = site
         self.title = title
         self.shared = shared.without(site)
@@ -60,11 +67,11 @@ struct HeadlineChooser: ~Escapable {
             if tree[node].tag == .main { hasMain = true } else { headings.append(node) }
         }
         let best =
-            headingBelowSiteName(among: headings).map { (node: $0, score: Int.max) }
+            headingBelowSiteName(among: headings).map { Candidate(node: $0, score: .max) }
             ?? bestHeading(among: headings, hasMain: hasMain, isDeclared: !declared.isEmpty)
         guard let best else { return (declared.trimmed(of: " |").array, nil) }
-        let heading = best.score >= 100 ? best.node : nil
-        guard best.score >= 140 || declared.isEmpty || (isKept(best.node) && site.isNamed(by: declared))
+        let heading = reaches(100, best) ? best.node : nil
+        guard declared.isEmpty || reaches(140, best) || (site.isNamed(by: declared) && main.has(best.node))
         else {
             return (declared.trimmed(of: " |").array, heading)
         }
@@ -72,18 +79,26 @@ struct HeadlineChooser: ~Escapable {
         return (text.span.withoutPermalink().trimmed(of: " |").array, heading)
     }
 
-    private func isKept(_ node: Node) -> Bool { keep[Int(node)] != 0 }
+    private func reaches(_ score: Int, _ candidate: Candidate) -> Bool {
+        candidate.score >= score || (candidate.score + candidate.bonus >= score && main.has(candidate.node))
+    }
 
-    private func bestHeading(among headings: [Node], hasMain: Bool, isDeclared: Bool) -> (
-        node: Node, score: Int
-    )? {
-        var best: (node: Node, score: Int)?
+    private func beats(_ candidate: Candidate, _ best: Candidate?) -> Bool {
+        guard let best else { return reaches(1, candidate) }
+        return candidate.score > best.score + best.bonus
+            || (reaches(best.score + 1, candidate)
+                && (!main.has(best.node) || reaches(best.score + best.bonus + 1, candidate)))
+    }
+
+    private func bestHeading(among headings: [Node], hasMain: Bool, isDeclared: Bool) -> Candidate? {
+        var best: Candidate?
         var seen = (firstLevel: 0, lower: 0)
         var followsSiteName = false
+        let lastPart = title.lastPart()
         let lastFirstLevel = headings.last { tree[$0].tag == .h1 } ?? 0
         for node in headings {
             // No later heading could score more.
-            if best?.score ?? 0 >= (node > lastFirstLevel ? 200 : 300) { break }
+            if node > lastFirstLevel, best?.score ?? 0 >= 200 { break }
             let isFirstLevel = tree[node].tag == .h1
             if isFirstLevel { seen.firstLevel += 1 } else { seen.lower += 1 }
             guard isFirstLevel ? seen.firstLevel <= Self.headingsMax : seen.lower <= Self.headingsMax else {
@@ -94,18 +109,19 @@ struct HeadlineChooser: ~Escapable {
             guard heading.count <= Self.headlineBytesMax, heading.wordCount > 0 else { continue }
             var score = agreement(of: heading)
             if score < 200, isDeclared, site.isNamed(by: heading) { continue }
-            if !isKept(node) || (hasMain && !isInMain(node)), heading.hasSameWords(as: title.lastPart()) {
+            if heading.hasSameWords(as: lastPart), (hasMain && !isInMain(node)) || !main.has(node) {
                 followsSiteName = true
                 continue
             }
-            if isKept(node), followsSiteName, heading.hasSameWords(as: title.firstPart()) { score = 200 }
-            if isKept(node), seen == (0, 1), startsTitle(heading) { score = 180 }
-            if isFirstLevel {
-                score += isKept(node) ? 100 : 70
-            } else if score < 180 {
-                score = isKept(node) && !isDeclared ? 1 : 0
+            if followsSiteName, score < 200, heading.hasSameWords(as: title.firstPart()), main.has(node) {
+                score = 200
             }
-            if score > best?.score ?? 0 { best = (node, score) }
+            if seen == (0, 1), startsTitle(heading), main.has(node) { score = 180 }
+            if !isFirstLevel, score < 180 { score = !isDeclared && main.has(node) ? 1 : 0 }
+            let candidate =
+                isFirstLevel
+                ? Candidate(node: node, score: score + 70, bonus: 30) : Candidate(node: node, score: score)
+            if beats(candidate, best) { best = candidate }
         }
         return best
     }
@@ -154,16 +170,18 @@ struct HeadlineChooser: ~Escapable {
     /// and the next heading of the content the other, returns the latter, which is the page's.
     private func headingBelowSiteName(among headings: [Node]) -> Node? {
         let rest = headings.drop { tree[$0].tag != .h1 }
-        guard let first = rest.first, let second = rest.dropFirst().first(where: { isKept($0) }) else {
+        guard let first = rest.first, rest.count > 1, case let place = place(of: first), place != .content
+        else {
             return nil
         }
-        let place = place(of: first)
-        guard place != .content else { return nil }
+        func next(repeating part: Bytes) -> Node? {
+            guard let second = rest.dropFirst().first(where: main.has) else { return nil }
+            let lower = ShortText(second, in: tree)
+            let heading = lower.span.withoutPermalink()
+            return !site.isNamed(by: heading) && heading.hasSameWords(as: part) ? second : nil
+        }
         let upper = ShortText(first, in: tree)
-        let lower = ShortText(second, in: tree)
         let name = upper.span
-        let heading = lower.span.withoutPermalink()
-        guard !site.isNamed(by: heading) else { return nil }
         // Fewer titles begin with the site's name, so that needs more evidence.
         let mayLead = place == .banner && name.wordCount <= Self.siteNameWordsMax
         // Versions and words such as "manual" differ between a site's name in the title and in a heading.
@@ -177,8 +195,8 @@ struct HeadlineChooser: ~Escapable {
             cutsLeft -= 1
             let before = title.prefix(at)
             let after = title.dropFirst(at + length)
-            if heading.hasSameWords(as: before), name.likeness(to: after) >= likenessMin { return second }
-            if mayLead, heading.hasSameWords(as: after), name.likeness(to: before) >= likenessMin {
+            if name.likeness(to: after) >= likenessMin, let second = next(repeating: before) { return second }
+            if mayLead, name.likeness(to: before) >= likenessMin, let second = next(repeating: after) {
                 return second
             }
         }

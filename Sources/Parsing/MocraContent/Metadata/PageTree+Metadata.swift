@@ -13,9 +13,10 @@ package struct StatedMetadata: Sendable {
 }
 
 extension PageTree {
-    /// Reads JSON-LD, Open Graph and the page itself. `keep` is the mask of its main content.
-    package func metadata(keep: [UInt8], url: String) -> StatedMetadata {
-        precondition(keep.count == count)
+    /// Reads JSON-LD, Open Graph and the page itself. `keep` is the mask of its main content, which most
+    /// pages do not need.
+    package func metadata(keep: @escaping @autoclosure () -> [UInt8], url: String) -> StatedMetadata {
+        let main = MainContent(keep)
         var facts = DeclaredFacts(self)
         let url = Array(url.utf8)
         var rest = url.span.drop { $0 != "/" }
@@ -24,9 +25,9 @@ extension PageTree {
         let path = rest.dropFirst(host.count).prefix { $0 != "?" && $0 != "#" }
         let siteName = facts[.siteName]
         let site = Site(name: siteName.span, host: host)
-        let headline = HeadlineChooser.choose(in: self, keep: keep.span, site: site, facts: facts)
+        let headline = HeadlineChooser.choose(in: self, main: main, site: site, facts: facts)
         facts.set(.headline, to: headline.text, .definitive)
-        BylineSearch.run(in: self, keep: keep.span, heading: headline.heading, site: site, facts: &facts)
+        BylineSearch.run(in: self, main: main, heading: headline.heading, site: site, facts: &facts)
         // The date of the last change stands in if the page states no other.
         if facts[.published].isEmpty {
             facts.set(.published, to: PageDate(in: path)?.text ?? facts[.modified], .weak)
@@ -40,6 +41,16 @@ extension PageTree {
             description: text(.description), siteName: text(.siteName), canonical: text(.canonical),
             image: text(.image))
     }
+}
+
+/// A page's main content. Selecting it costs several times as much as the metadata, so ask this last.
+final class MainContent {
+    private let select: () -> [UInt8]
+    private lazy var mask = select()
+
+    init(_ select: @escaping () -> [UInt8]) { self.select = select }
+
+    func has(_ node: Node) -> Bool { mask[Int(node)] != 0 }
 }
 
 /// The site that a page belongs to.

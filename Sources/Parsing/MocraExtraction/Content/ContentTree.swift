@@ -22,8 +22,9 @@ extension HTMLDocument {
         }
         content.lettersLeftOut = selection?.lettersLeftOut ?? 0
         guard withMetadata else { return content }
-        let mask = (selection ?? contentSelection()).mask
-        let stated = withTree { $0.metadata(keep: mask, url: url.withoutCredentials.href) }
+        let stated = withTree { [selection] in
+            $0.metadata(keep: (selection ?? self.contentSelection()).mask, url: url.withoutCredentials.href)
+        }
         content.metadata = PageMetadata(
             headline: stated.headline, author: stated.author, published: stated.published,
             language: stated.language, description: stated.description,

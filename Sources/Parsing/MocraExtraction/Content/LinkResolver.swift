@@ -1,4 +1,3 @@
-internal import CMocraHTML
 internal import MocraContent
 import MocraFastPath
 
@@ -27,7 +26,7 @@ final class LinkResolver {
             let prefix: [UInt8] = plainBase.bytes
             out.append(prefix.span.extracting(first: Int(plain.prefixCount)))
             out.append(reference.extracting(droppingFirst: Int(plain.start)))
-        } else if queryEncoding == .utf8, Self.isSerialized(reference) {
+        } else if reference.isSerializedURL(in: queryEncoding) {
             out.append(reference)
         } else if let url = try? WebURL(utf8: reference, base: base, queryEncoding: queryEncoding) {
             let href: String = url.href
@@ -38,13 +37,6 @@ final class LinkResolver {
             guard PageAsset.foreignScheme(of: other) != nil else { return }
             let bytes: [UInt8] = other.utf8.filter { $0 >= 0x20 }
             out.append(bytes.span)
-        }
-    }
-
-    private static func isSerialized(_ url: Span<UInt8>) -> Bool {
-        guard url.count <= PlainReference.bytesMax else { return false }
-        return unsafe url.withUnsafeBufferPointer {
-            unsafe mocra_html_is_serialized_url($0.baseAddress, $0.count)
         }
     }
 
