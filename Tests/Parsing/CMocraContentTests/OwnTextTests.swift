@@ -48,6 +48,16 @@ extension SelectedPage {
         #expect(!page.isDoubtful)
     }
 
+    @Test("a hidden source with code and a link is dropped")
+    func sourceWithCode() {
+        let code = "heater.set_power(watts=1200)\nheater.wait_until(temperature=95)\nheater.switch_off()"
+        let page = main(
+            "<div><div><p>\(first)</p><pre>\(code)</pre><p>\(second) <a href=/w>Wiring</a></p></div>"
+                + "<div class=hidden>\(first)\n\n```\n\(code)\n```\n\n\(second) [Wiring](/w)</div></div>")
+        #expect(page.count(of: first) == 1)
+        #expect(!page.has("\\`"))
+    }
+
     @Test("the hidden whole of a shortened text is kept")
     func shortenedText() {
         let page = main(

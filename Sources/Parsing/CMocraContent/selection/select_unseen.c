@@ -9,7 +9,8 @@ enum { PROMPT_SIZE_MAX = 400 };
 // A source has some letters that its page lacks, such as the URLs of its links.
 enum { COPIED_PERCENT_MIN = 75 };
 
-enum { RUN_SHOWN = 1 };
+// A run is in shown text other than code and tables, or in any.
+enum { RUN_IN_PROSE = 1, RUN_SHOWN = 2 };
 
 static void drop(select_choice *choice, const select_box *box) {
     for (uint32_t block = box->first_block; select_box_has(box, block); block++) {
@@ -88,31 +89,39 @@ static const select_box *next_hidden(const select_choice *choice, const select_b
     return NULL;
 }
 
-// Marks the chosen blocks of a range, also across their borders. Variants of code or of a table differ in
-// little, so those do not count.
+// Marks the chosen blocks of a range, also across their borders.
 static void mark_shown(const select_choice *choice, const select_runs *runs, uint32_t start, uint32_t end) {
-    for (uint32_t block = start; block <= end; block++) {
-        if (block < end && choice->chosen[block] &&
-            !choice->states[choice->outline->blocks[block].box].is_data)
-            continue;
-        mocra_select_mark_runs(runs, select_letters_of(runs, start, block - start), RUN_SHOWN);
-        start = block + 1;
+    static const uint8_t marks[] = {RUN_IN_PROSE, RUN_SHOWN};
+    for (size_t at = 0; at < sizeof marks; at++) {
+        for (uint32_t first = start, block = start; block <= end; block++) {
+            if (block < end && choice->chosen[block] &&
+                (marks[at] == RUN_SHOWN || !choice->states[choice->outline->blocks[block].box].is_data))
+                continue;
+            mocra_select_mark_runs(runs, select_letters_of(runs, first, block - first), marks[at]);
+            first = block + 1;
+        }
     }
 }
 
-// The whole of a shortened text is hidden too, but its end is not shown.
-static bool is_copy(const select_runs *runs, const select_box *box) {
+static bool is_copy(const select_choice *choice, const select_runs *runs, const select_box *box) {
+    // Variants of code or of a table differ in little. A source has them as plain text.
+    uint8_t mark = choice->states[box - choice->outline->boxes].data_size > 0 ? RUN_IN_PROSE : RUN_SHOWN;
     byte_span text = select_letters_of(runs, box->first_block, box->totals.blocks);
-    return mocra_select_marked_percent(runs, text, RUN_SHOWN) >= COPIED_PERCENT_MIN &&
-           mocra_select_marked_percent(runs, span_from(text, text.length - SELECT_RUN_LETTERS), RUN_SHOWN) >
-               0;
+    if (mocra_select_marked_percent(runs, text, mark) < COPIED_PERCENT_MIN) return false;
+    // The whole of a shortened text is hidden too, but its end is not shown. A source may end with a link.
+    return mocra_select_marked_percent(runs, span_from(text, text.length - SELECT_RUN_LETTERS), mark) > 0 ||
+           choice->outline->blocks[box->first_block + box->totals.blocks - 1].text.last == ')';
 }
 
 // The outline has counted the words that repeat earlier ones, whether the copy or the original came first.
 static bool may_have_copy(const select_choice *choice) {
     const select_box *boxes = choice->outline->boxes;
-    for (const select_box *box = boxes; (box = next_hidden(choice, box)) != NULL;)
-        if (boxes[box->outer].totals.repeated_words > box->totals.words / 3) return true;
+    for (const select_box *box = boxes; (box = next_hidden(choice, box)) != NULL;) {
+        const select_totals *own = &box->totals, *around = &boxes[box->outer].totals;
+        // A copy that comes first stands beside its original.
+        uint32_t repeated = around->words / 4 <= own->words ? around->repeated_words : own->repeated_words;
+        if (repeated > own->words / 3) return true;
+    }
     return false;
 }
 
@@ -131,7 +140,7 @@ int mocra_select_drop_unseen(select_choice *choice) {
         }
         mark_shown(choice, &runs, start, outline->block_count);
         for (const select_box *box = outline->boxes; (box = next_hidden(choice, box)) != NULL;)
-            if (is_copy(&runs, box)) drop(choice, box);
+            if (is_copy(choice, &runs, box)) drop(choice, box);
     }
     mocra_select_runs_free(&runs);
     return result;
