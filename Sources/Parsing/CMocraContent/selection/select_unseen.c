@@ -7,7 +7,10 @@
 enum { PROMPT_SIZE_MAX = 400 };
 
 // A source has some letters that its page lacks, such as the URLs of its links.
-enum { COPIED_PERCENT_MIN = 75 };
+enum { COPIED_PERCENT_MIN = 75, BLOCK_PERCENT_MIN = 50 };
+
+// One run may match by chance, so a text's end has several.
+enum { END_LETTERS = SELECT_RUN_LETTERS + 5 };
 
 // A run is in shown text other than code and tables, or in any.
 enum { RUN_IN_PROSE = 1, RUN_SHOWN = 2 };
@@ -108,9 +111,17 @@ static bool is_copy(const select_choice *choice, const select_runs *runs, const 
     uint8_t mark = choice->states[box - choice->outline->boxes].data_size > 0 ? RUN_IN_PROSE : RUN_SHOWN;
     byte_span text = select_letters_of(runs, box->first_block, box->totals.blocks);
     if (mocra_select_marked_percent(runs, text, mark) < COPIED_PERCENT_MIN) return false;
-    // The whole of a shortened text is hidden too, but its end is not shown. A source may end with a link.
-    return mocra_select_marked_percent(runs, span_from(text, text.length - SELECT_RUN_LETTERS), mark) > 0 ||
-           choice->outline->blocks[box->first_block + box->totals.blocks - 1].text.last == ')';
+    for (uint32_t block = box->first_block; select_box_has(box, block); block++) {
+        byte_span own = select_letters_of(runs, block, 1);
+        if (own.length >= SELECT_RUN_LETTERS &&
+            mocra_select_marked_percent(runs, own, mark) < BLOCK_PERCENT_MIN)
+            return false;
+    }
+    // A source is one text, and may end with a link.
+    if (box->totals.blocks == 1 && choice->outline->blocks[box->first_block].text.last == ')') return true;
+    // The whole of a shortened text is hidden too, but its end is not shown.
+    byte_span end = span_from(text, text.length > END_LETTERS ? text.length - END_LETTERS : 0);
+    return mocra_select_marked_percent(runs, end, mark) == 100;
 }
 
 // The outline has counted the words that repeat earlier ones, whether the copy or the original came first.
