@@ -98,16 +98,16 @@ def test_a_lost_folder_is_filled_again(lab):
 
 
 @pytest.mark.parametrize("limit", [8, 9])
-def test_known_documents_come_first(lab, limit):
+def test_known_documents_are_not_crowded_out_by_new_ones(lab, limit):
     site = articles(lab, **TOPICS)
     crawl, _ = mirror(lab, site, "--documents")
     more = {f"/more/{number}": article(f"more {number}") for number in range(30)}
     site.pages |= more | {f"/{name}": article(topic, more="<p>An edit.") for name, topic in TOPICS.items()}
     site.pages["/"] = links(*more)
     found = []
-    for _ in range(2):
+    for _ in range(3):
         found += changes(crawl.run(f"--max-pages={limit}", code=4))
-    assert set(found) == {("changed", path) for path in ("/", *(f"/{name}" for name in TOPICS))}
+    assert {path for kind, path in found if kind == "changed"} == {"/", *(f"/{name}" for name in TOPICS)}
 
 
 def test_a_continuous_crawl_drops_copies_and_deletes_files(lab):

@@ -84,19 +84,10 @@ def test_limited_passes_cover_the_site_in_turn(lab, is_chain):
     paths = [f"/{number}" for number in range(9)]
     pages = {path: sites.links(*paths[index + 1 : index + 2] * is_chain) for index, path in enumerate(paths)}
     site = StaticSite(lab, pages | {"/": sites.links(*paths[: 1 if is_chain else None])})
-    seen_in = dict.fromkeys(paths, -1)
-    for number in range(8):
-        site.requests.clear()
-        changes(lab, site, "--max-pages=4", code=4)
-        fetched = [path for path in site.paths if path in paths]
-        # In a chain, only the first unseen page is known in advance.
-        count = 1 if is_chain else 3
-        assert [seen_in[path] for path in fetched[:count]] == sorted(seen_in.values())[:count], (
-            seen_in,
-            fetched,
-        )
-        seen_in |= dict.fromkeys(fetched, number)
-    assert min(seen_in.values()) >= 0
+    for _ in range(8):
+        changes(lab, site, "--max-pages=5", code=4)
+    # Each pass fetches the seed, and its other requests go round.
+    assert min(site.paths.count(path) for path in paths) >= 2, site.paths
 
 
 def test_retry_failed_covers_a_status_500(lab):

@@ -63,7 +63,7 @@ def noisy(run: int) -> dict[str, Reply]:
         "/age": page(f"<p>Opened <b>{['21 seconds', 'about an hour'][run - 1]}</b> ago by Ann</p>{text}"),
         "/alter": page(f"<p>Geändert vor {run + 1} Tagen</p>{text}"),
         "/ticket": Reply(f'<div id=main><div class=nav><a href="mailto:{token}@a.test">Next</a></div>{text}'),
-        "/posted": page(f"<p>张三 {run + 1}天前</p>{text}"),
+        "/posted": page(f"<p>张三 <time datetime=2026-01-05>{run + 1}天前</time></p>{text}"),
         "/no-main": Reply(f"<body>{text}<div class=footer>{token}</div>"),
     }
 
@@ -100,6 +100,7 @@ def edited(run: int) -> dict[str, Reply]:
         "/prose": page(product("fez", more=f"<p>{words('fez')} left {run + 1} days ago and {words('sea')}")),
         "/output": page(product("tie", more=f"<pre>Created {run + 1} days ago</pre>")),
         "/deadline": page(product("tea", more=f"<p>截止日期：5月1{run}日前")),
+        "/fee": page(product("spa", more=f"<table><tr><td>{run}日前<td>50%</table>")),
         "/notice": page(product("inn", more=f"<p>キャンセルは{run}日前まで無料です。")),
         "/wrapped": Reply("<div id=main><div class=nav>" + product("fig", 20 + run, f"<p>{words('fig')}")),
         "/tables": page(product("oak", more=f"<p>El taller hace {run + 1} mesas")),

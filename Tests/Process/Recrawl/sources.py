@@ -20,7 +20,7 @@ class Wiki(Site):
     def __init__(self, lab):
         super().__init__(lab, {"/notes.txt": Reply("Notes", "text/plain")})
         self.now, self.log, self.texts, self.api = 1_500_000_000, [], {}, None
-        self.times = []
+        self.times, self.revisions, self.users = [], {}, {}
         self.edit("Main_Page", '<a href="/wiki/Index">Index</a>')
         self.edit("Index", " ".join(f'<a href="/wiki/{title}">{title}</a>' for title in TITLES))
         for title in TITLES:
@@ -32,7 +32,8 @@ class Wiki(Site):
         self.texts[title] = text
         stamp = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(self.now))
         entry = {"type": "edit", "ns": namespace, "title": title.replace("_", " "), "timestamp": stamp}
-        self.log.insert(0, entry | {"rcid": self.now})
+        self.log.insert(0, entry | {"rcid": self.now, "revid": self.now})
+        self.revisions[title] = self.now
         self.now += 1
 
     def delete(self, title):
@@ -44,9 +45,10 @@ class Wiki(Site):
         reply, title = super().respond(request), request.path.removeprefix("/wiki/")
         self.times.append(time.monotonic())
         if request.path.startswith("/w/api.php?"):
-            reply = self.api or self.recent_changes(dict(parse_qsl(urlsplit(request.path).query)))
+            reply = self.api or self.query(dict(parse_qsl(urlsplit(request.path).query)))
         elif title in self.texts and request.path not in self.pages:
             values = {"wgPageName": title, "wgNamespaceNumber": 0, "wgAction": "view"}
+            values |= dict.fromkeys(("wgCurRevisionId", "wgRevisionId"), self.revisions[title])
             head = (
                 f"<script>RLCONF={json.dumps(values)}</script>"
                 f'<link rel="EditURI" type="application/rsd+xml" href="{self.url}/w/api.php?action=rsd">'
@@ -55,7 +57,13 @@ class Wiki(Site):
         reply.headers["Date"] = formatdate(self.now, usegmt=True)
         return reply
 
-    def recent_changes(self, query):
+    def query(self, query):
+        if query.get("prop") == "transcludedin":
+            pages = {
+                title: {"transcludedin": [{"title": user} for user in self.users.get(title, [])]}
+                for title in query["titles"].split("|")
+            }
+            return Reply(json.dumps({"query": {"pages": pages}}), "application/json")
         start = int(query.get("rccontinue", 0))
         body = {
             "query": {"general": {"articlepath": "/wiki/$1"}, "recentchanges": self.log[start : start + 10]}
@@ -103,6 +111,27 @@ def test_only_named_and_uncovered_pages_are_fetched(lab):
     assert "has not changed" in why
     # A new page that arrives before the list is stored gets a second visit.
     assert crawl.run() == [] and wiki.visits() <= {"Unlinked_(new)"}
+
+
+def test_a_template_refreshes_its_pages_until_they_show_the_edit(lab):
+    wiki, crawl = first_pass(lab)
+    wiki.users["Template:Hours"] = ["Page C"]
+    wiki.edit("Template:Hours", "Open until six.", namespace=10)
+    assert crawl.run() == [] and wiki.visits() == {"Page_C"}
+    wiki.texts["Page_C"] = "Open until six."
+    assert changes(crawl.run()) == [("changed", "/wiki/Page_C")] and wiki.visits() == {"Page_C"}
+    assert crawl.run() == [] and wiki.visits() == set()
+
+
+def test_a_cache_only_delays_an_edit(lab):
+    wiki, crawl = first_pass(lab)
+    cached_list, old = wiki.query({}), (wiki.texts["Page_A"], wiki.revisions["Page_A"])
+    wiki.edit("Page_A", "An edit.")
+    new = (wiki.texts["Page_A"], wiki.revisions["Page_A"])
+    for wiki.api, version, expected in [(cached_list, new, []), (None, old, []), (None, new, ["/wiki/Page_A"])]:
+        wiki.texts["Page_A"], wiki.revisions["Page_A"] = version
+        wiki.now += 3_600
+        assert [path for _, path in changes(crawl.run())] == expected and "full_pass" not in crawl.warnings
 
 
 def test_the_first_page_of_a_content_namespace_is_found(lab):
