@@ -173,7 +173,8 @@ def crawled(mocra: str, web: Web) -> Iterator[Pass]:
 
     def run_pass(web: Web, index: Index, budget: int | None) -> None:
         command = [mocra, "crawl", *origins, "--changes", "--sitemap", "--state=state", "--allow-private"]
-        command += ["--delay=0", "--concurrency=2", "--disk-reserve=0", *[f"--max-pages={budget}"] * bool(budget)]
+        command += ["--delay=0", "--concurrency=2", "--disk-reserve=0"]
+        command += [f"--max-pages={budget}"] if budget else []
         clock = {"LD_PRELOAD": f"{folder}/clock.so", "SECONDS_AHEAD": str(web.day * DAY)}
         done = subprocess.run(
             command, cwd=folder, env=os.environ | clock, capture_output=True, text=True, timeout=600

@@ -140,13 +140,13 @@ struct ScheduleTests {
     }
 
     @Test func `lists cost both shares, and known pages get what new ones leave`() {
-        var budget = BudgetMachine(pagesMax: 100, bytesMax: nil, share: 0.5, roundsUp: false)
+        var budget = BudgetMachine(pagesMax: 100, bytesMax: nil, isShard: false, share: 0.5, roundsUp: false)
         for _ in 0..<20 { budget.started(.list) }
         #expect(budget.allowance == 40)
         budget.chosen = 40
         budget.newPages = 8
         #expect(!budget.isNewShareUsed)
-        budget.idled(isShard: false)
+        budget.idled()
         #expect(budget.allowance == 24)
     }
 

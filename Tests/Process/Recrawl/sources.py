@@ -128,7 +128,8 @@ def test_a_cache_only_delays_an_edit(lab):
     cached_list, old = wiki.query({}), (wiki.texts["Page_A"], wiki.revisions["Page_A"])
     wiki.edit("Page_A", "An edit.")
     new = (wiki.texts["Page_A"], wiki.revisions["Page_A"])
-    for wiki.api, version, expected in [(cached_list, new, []), (None, old, []), (None, new, ["/wiki/Page_A"])]:
+    passes = [(cached_list, new, []), (None, old, []), (None, new, ["/wiki/Page_A"])]
+    for wiki.api, version, expected in passes:
         wiki.texts["Page_A"], wiki.revisions["Page_A"] = version
         wiki.now += 3_600
         assert [path for _, path in changes(crawl.run())] == expected and "full_pass" not in crawl.warnings

@@ -12,9 +12,12 @@ struct ConfirmedRemovals: Sendable {
         var warnings = WarningTable()
         var previous: UInt64?
         while let host = try pass.reader.host(after: previous, .missing) {
-            let isWithheld = try await isMassRemoval(on: host) && !pass.confirmsRemovals
+            let site = try pass.reader.site(host)
+            let isWithheld = try await isMassRemoval(on: host, site) && !pass.confirmsRemovals
+            // A page may have been missing in two outages, between which it had no visit.
+            let isUp = site.servedAt == pass.stamp || site.pages <= 1
             try await pass.reader.forEachChunk(.missing, of: host, as: MissingRow.self) { rows in
-                try await remove(rows, isWithheld: isWithheld, &warnings)
+                try await remove(rows, isUp: isUp, isWithheld: isWithheld, &warnings)
             }
             previous = host
         }
@@ -22,8 +25,7 @@ struct ConfirmedRemovals: Sendable {
     }
 
     /// Whether much of the host is missing, or of the pages that the pass has read in their ordinary turn.
-    private func isMassRemoval(on host: UInt64) async throws -> Bool {
-        let site = try pass.reader.site(host)
+    private func isMassRemoval(on host: UInt64, _ site: SiteRow) async throws -> Bool {
         if site.stamp == pass.stamp, site.sampledGone >= 5,
             RemovalMachine.isMass(site.sampledGone, of: site.sampled)
         {
@@ -37,7 +39,8 @@ struct ConfirmedRemovals: Sendable {
     }
 
     private func remove(
-        _ rows: [(id: HistoryKeys.ID, row: MissingRow)], isWithheld: Bool, _ warnings: inout WarningTable
+        _ rows: [(id: HistoryKeys.ID, row: MissingRow)], isUp: Bool, isWithheld: Bool,
+        _ warnings: inout WarningTable
     ) async throws {
         var machine = RemovalMachine(pass, at: pass.now, isComplete: false, confirms: pass.confirmsRemovals)
         var items: [(id: HistoryKeys.ID, row: ItemRow)] = []
@@ -47,7 +50,7 @@ struct ConfirmedRemovals: Sendable {
             if own.isEmpty { finished.append(id) }
             items += own.filter { $0.row.kind == .removed }
             guard let page = try pass.reader.page(id), page.itemCount > 0, page.goneSince != 0,
-                page.readAt == pass.stamp, missing.isConfirmed || pass.confirmsRemovals
+                page.readAt == pass.stamp, missing.isConfirmed && isUp || pass.confirmsRemovals
             else { continue }
             if isWithheld, let host = own.first?.row.host {
                 warnings.add(.removalsWithheld(1, host: host, example: page.url))

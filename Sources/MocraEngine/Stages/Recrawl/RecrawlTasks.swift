@@ -95,10 +95,12 @@ final class RecrawlTasks: Sendable {
         for task in tasks { task.cancel() }
         for task in tasks { await task.value }
         guard let context else { return }
+        let end = await context.end()
         for sweeper in sweepers {
             // A crawl with a limit may never get to the end of a pass.
             if context.hasReachedLimit { await context.failing { try await sweeper.endLimitedPass() } }
-            // Its counts are estimates, and a shard that is being handed over can write no more.
+            // The schedule's counts are estimates, and a shard that has lost its lease can write no more.
+            if case .cancelled = end { continue }
             var writer = BulkWriter(sweeper.pass, sweeper.recrawl.store)
             try? await writer.flush()
         }

@@ -11,6 +11,8 @@ struct BudgetMachine: Sendable {
     /// For a shard, its part of the run's.
     let pagesMax: Int?
     let bytesMax: Int?
+    /// A shard gets the pages that others leave, so its part grows with what it has used.
+    let isShard: Bool
     /// The part that known pages get.
     let share: Double
     /// Whether an odd page goes to the known ones. Passes take turns, so that a tiny budget serves both.
@@ -25,7 +27,8 @@ struct BudgetMachine: Sendable {
     private var extraPages: Int = 0
     private var hasExtraBytes: Bool = false
 
-    init(pagesMax: Int?, bytesMax: Int?, share: Double, roundsUp: Bool) {
+    init(pagesMax: Int?, bytesMax: Int?, isShard: Bool, share: Double, roundsUp: Bool) {
+        self.isShard = isShard
         self.pagesMax = pagesMax
         self.bytesMax = bytesMax
         self.share = share
@@ -46,12 +49,10 @@ struct BudgetMachine: Sendable {
     }
 
     /// The run has nothing to do. Known pages get most of what is left, and may reveal new ones for the rest.
-    ///
-    /// - Parameter isShard: A shard can get the pages that others leave.
-    mutating func idled(isShard: Bool) {
+    mutating func idled() {
         hasExtraBytes = true
-        guard let pagesMax, pageAllowance <= 0 else { return }
-        let left = max(1, isShard ? pagesMax / 8 : 0, shared - chosen - newPages)
+        guard pagesMax != nil, pageAllowance <= 0 else { return }
+        let left = max(1, shared - chosen - newPages)
         extraPages += left - left / 4 - pageAllowance
     }
 
@@ -71,6 +72,9 @@ struct BudgetMachine: Sendable {
             || bytesMax.map { Double(bytes.new) >= (1 - share) * Double($0) } == true
     }
 
-    private var shared: Int { max(0, (pagesMax ?? 0) - lists - redirects) }
+    private var shared: Int {
+        let own = pagesMax ?? 0
+        return max(own - lists - redirects, isShard ? chosen + newPages + max(4, own / 8) : 0)
+    }
     private var pageAllowance: Int { pagesMax == nil ? .max : knownShare + extraPages - chosen }
 }

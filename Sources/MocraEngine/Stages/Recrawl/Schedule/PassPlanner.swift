@@ -44,7 +44,7 @@ struct PassPlanner {
             || pass.stamp - row.fullPassAt >= ScheduleRow.fullPassIntervalMs
         let budget = BudgetMachine(
             pagesMax: isPass ? pagesMax : nil, bytesMax: isPass ? settings.maxBytes.map { $0 / shards } : nil,
-            share: settings.refreshShare, roundsUp: row.number.isMultiple(of: 2))
+            isShard: context.isShard, share: settings.refreshShare, roundsUp: row.number.isMultiple(of: 2))
         pass.schedule = Schedule(row, budget, pass.machine, maxTimeMs: maxTimeMs)
         var changes = StoreBatch()
         changes.put(HistoryKeys.table, pass.keys.scheduleRow, row.bytes)

@@ -105,9 +105,9 @@ struct RevisitFeeder: Sendable {
     private var mayRewind: Bool { hasOverflowed && schedule.update { $0.row.refreshed } > rewoundAt }
 
     private mutating func idled() {
-        let isExhausted = schedule.update { [isShard = context.isShard] state in
+        let isExhausted = schedule.update { state in
             state.queue.idled()
-            if state.queue.count == 0 { state.budget.idled(isShard: isShard) }
+            if state.queue.count == 0 { state.budget.idled() }
             return state.isExhausted && state.queue.count == 0
         }
         if isExhausted, mayRewind { rewind() }

@@ -11,8 +11,9 @@ struct SiteRow: HistoryRow, Sendable, Equatable {
     /// The rate times the weight, and the `unannouncedShare`, with which its pages were last filed.
     var filedRate: Double = 0
     var filedShare: Double = 0
-    /// How often it has served a known page again.
+    /// How often it has served a known page again, and the last pass in which it has.
     var served: Int = 0
+    var servedAt: Int64 = 0
     /// The page that it has served last, unless that has failed since.
     var witness: URLFingerprint?
     /// Whether a page has gone missing since.
@@ -41,6 +42,7 @@ struct SiteRow: HistoryRow, Sendable, Equatable {
         (rates.weight, filedRate, filedShare) = (try real(), try real(), try real())
         (pages, carried, served) = (try reader.count(), try reader.count(), try reader.count())
         (sampled, sampledGone, stamp) = (try reader.count(), try reader.count(), try reader.signed())
+        servedAt = try reader.signed()
         (hasDates, awaitsWitness) = (try reader.byte() != 0, try reader.byte() != 0)
         if try reader.byte() != 0 {
             witness = URLFingerprint(high: try reader.sortable64(), low: try reader.sortable64())
@@ -57,6 +59,7 @@ struct SiteRow: HistoryRow, Sendable, Equatable {
         let counts: [5 of Int] = [pages, carried, served, sampled, sampledGone]
         for index in counts.indices { writer.number(counts[index]) }
         writer.signed(stamp)
+        writer.signed(servedAt)
         writer.byte(hasDates ? 1 : 0)
         writer.byte(awaitsWitness ? 1 : 0)
         writer.byte(witness == nil ? 0 : 1)

@@ -67,6 +67,7 @@ struct VisitFiler {
             if !page.request.isEmpty, visit.isFetched { filer.site.witness = id.hash }
             if before.hasContent, visit.isFetched {
                 filer.site.served += 1
+                filer.site.servedAt = filer.pass.stamp
                 if exchange(&filer.site.awaitsWitness, with: false) { rows.hasNewDuePages = true }
             }
         } else if filer.site.witness == id.hash {
