@@ -19,6 +19,8 @@ VOLATILE = {"fetch_ms", "fetched_at", "_mocra_id", "file", "shard"}
 # These options select where a job runs, or how the command reports, and have their own tests.
 OF_THE_COMMAND = {"quiet", "json", "job", "print-job", "submit", "key-file", "account", "detach", "attach"}
 OF_THE_COMMAND |= {"resume", "ignore-move", "name", "strict"}
+# These concern later passes, and Jobs/recrawls.py tests those.
+OF_THE_COMMAND |= {"every", "time-zone", "revisit", "confirm-removals", "adopt-rows"}
 # On this site, these give the rows and requests of a plain crawl.
 WITHOUT_VISIBLE_EFFECT = {"delay", "concurrency", "max-time", "allow-private", "max-bandwidth", "render"}
 WITHOUT_VISIBLE_EFFECT |= {"rotate-time", "rotate", "patience", "allow-empty", "documents", "profile"}
@@ -99,7 +101,7 @@ def samples(lab, site):
         **{"rotate-time": "1h", "content": "markdown", "delay": "30", "concurrency": "1", "robots": "ignore"},
         **{"header": "X-Test: 1", "cookie": "a=b", "render": "never", "purpose": "ai-train"},
         **{"public-header": "X-Test", "follow-actions": "/logout", "profile": "none"},
-        **{"include-glob": "/one", "exclude-glob": "/on*"},
+        **{"include-glob": "/one", "exclude-glob": "/on*", "ignore-selector": "h1", "ignore-pattern": "Home"},
         **{"user-agent": "sample/1.0", "max-bandwidth": "10MB", "set": "frontier.max_pages_per_host=1"},
         **{"spider-arg": "a=b", "spider-setting": "A=b", "spider-workers": "2", "spider-resume": "stop"},
         **{"metrics": "0", "cache-ttl": "1h", "drop-param": "sort", "accept-status": "403", "patience": "5m"},
@@ -153,7 +155,7 @@ def test_each_option_gives_the_commands_result_or_is_refused_by_name(lab):
             local = ["--allow-private", "--state", f"state-{name}", *["--delay", "0"] * (name != "delay")]
             done = crawl(lab, *flags, *local, variables=fleets["node"].environment)
         else:
-            done = fleets[place].submit(*flags)
+            done = fleets[place].submit(*flags, "--name", name)
         if done.returncode == 2:
             return done.stderr
         assert done.stdout, (place, name, done.stderr)
