@@ -1,3 +1,4 @@
+import Foundation
 import MocraEngine
 import MocraRaft
 import Testing
@@ -339,5 +340,57 @@ struct ControlMachineTests {
             mutated[index] ^= 0xA5
             _ = try? ControlReplica {}.apply(mutated, index: 1)
         }
+    }
+}
+
+@Suite struct ControlPassTests {
+    /// Two nodes, and the pass `a` of one job, which the first node has been given.
+    private static func started() -> Control {
+        var control = Control()
+        control.apply(.raiseVersion(to: CommandVersion.recrawls))
+        control.join(1)
+        control.join(2)
+        control.submit("a") { $0.series = "web" }
+        return control
+    }
+
+    private static func follow(_ mark: String?, as id: String, _ control: inout Control) -> ControlResult {
+        control.submit(id) { run in
+            run.series = "web"
+            run.follows = mark
+        }
+    }
+
+    @Test("a pass follows only the latest one, once that has ended and as it was seen")
+    func succession() {
+        var control = Self.started()
+        #expect(Self.follow(control.machine.runs["a"]?.successionMark, as: "b", &control) == .stale)
+        control.report("a", .ended)
+        let mark: String? = control.machine.runs["a"]?.successionMark
+        #expect(Self.follow(nil, as: "b", &control) == .stale)
+        #expect(Self.follow(mark, as: "b", &control) == .run(id: "b"))
+        control.report("b", .ended)
+        #expect(Self.follow(mark, as: "c", &control) == .stale)
+    }
+
+    @Test("a stop between two passes refuses the pass that was about to start")
+    func stopBetweenPasses() throws {
+        var control = Self.started()
+        control.report("a", .ended)
+        let ended: ControlRun = try #require(control.machine.runs["a"])
+        #expect(control.apply(.stop(run: "a", from: ended.revision, record: "{}")) == .done)
+        #expect(Self.follow(ended.successionMark, as: "b", &control) == .stale)
+    }
+
+    @Test("retention spares the latest pass until its history is deleted")
+    func retention() throws {
+        var control = Self.started()
+        control.report("a", .ended)
+        control.pass(ms: 120_000)
+        let snapshot = try JSONDecoder().decode(
+            ControlMachine.self, from: JSONEncoder().encode(control.machine))
+        #expect(snapshot.runs.latestPasses.map(\.id) == ["a"])
+        control.apply(.endSeries(run: "a"))
+        #expect(control.machine.runs["a"] == nil)
     }
 }

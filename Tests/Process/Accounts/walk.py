@@ -82,6 +82,10 @@ class Victim:
             ),
             "GET /runs/{id}/queue": Probe(f"/runs/{self.active}/queue", 404),
             "GET /runs/{id}/logs": Probe(f"/runs/{self.ended}/logs", 404),
+            "GET /runs/{id}/export/fetches": Probe(f"/runs/{self.ended}/export/fetches", 404),
+            "GET /runs/{id}/export/domains": Probe(
+                f"/runs/{self.ended}/export/domains", 404, reveals=lambda body: bool(body.get("domains"))
+            ),
             "GET /runs/{id}/items": Probe(f"/runs/{self.ended}/items", 404),
             "POST /runs/{id}/cancel": Probe(f"/runs/{self.active}/cancel", 404),
             "POST /runs/{id}/retry-failed": Probe(f"/runs/{self.ended}/retry-failed", 404),

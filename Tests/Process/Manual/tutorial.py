@@ -62,19 +62,19 @@ def blocks(language: str, page: str) -> list[str]:
 
 def test_the_tutorial_takes_a_job_from_one_node_to_three(lab: Lab) -> None:
     ports = {port: str(free_port()) for port in "4333 7001 7002 7003 8000 8081 8082 8083".split()}
-    values = ports | {"200": str(SITES), "200000": str(SITES * 1000)}
+    values = ports | {"200": str(SITES), "200000": str(SITES * 1000), "1000": str(SITES * 3)}
     page = re.sub(r"\b\d+\b", lambda match: values.get(match[0], match[0]), PAGE)
     page = page.replace("/usr/sbin/nats-server", program("nats-server"))
-    start, submit, measure, change, kill, spread, end = blocks("sh", page)
+    start, submit, measure, change, kill, spread, recrawl, schedule, end = blocks("sh", page)
     (lab.directory / "mocra.toml").write_text(*blocks("toml", page))
     shell = Shell(lab)
 
-    def record(*options: str) -> Any:
+    def record(*options: str, name: str = "web") -> Any:
         api = ["--api", f"http://127.0.0.1:{ports['8081']}", "--key-file", lab.directory / "keys"]
-        return json.loads(lab.mocra("runs", "web", *options, *api).stdout)
+        return json.loads(lab.mocra("runs", name, *options, *api).stdout)
 
-    def urls(data: str) -> list[str]:
-        files = lab.directory.glob(f"{data}/runs/*/items*.jsonl")
+    def urls(data: str, run: str = "*") -> list[str]:
+        files = lab.directory.glob(f"{data}/runs/{run}/items*.jsonl")
         return [json.loads(line)["url"] for file in files for line in file.read_bytes().split(b"\n")[:-1]]
 
     def wait_for_items(data: str) -> None:
@@ -94,7 +94,13 @@ def test_the_tutorial_takes_a_job_from_one_node_to_three(lab: Lab) -> None:
     shell.run(spread)
     wait_for_items("data[23]")
     assert record("--json")["id"] == run
+    shell.run(recrawl)
+    second = record("--json", name="index")
+    changes = second["figures"]["changes"]
+    assert second["pass"]["number"] == 2 and changes["unchanged"] > 0 and changes["new"] > 0
+    assert changes["changed"] == changes["removed"] == 0
+    assert re.search(r"next +\d{4}-", shell.run(schedule))
     shell.run(end)
     # A fetch that was in flight at the block may still have its item.
     assert sum("//127.0.0.2:" in url for url in urls("data*")) <= len(blocked) + 1
-    assert [url for url, count in Counter(urls("data")).items() if count > 1] == []
+    assert [url for url, count in Counter(urls("data", run)).items() if count > 1] == []

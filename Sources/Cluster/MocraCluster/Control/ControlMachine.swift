@@ -261,7 +261,9 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         guard runs.latestPass(of: run.series) == nil else { return .stale }
         let waiting = runs.waiting
         if waiting.count >= queueLimit {
-            guard let time, let last = waiting.filter({ !$0.hasStarted }).max(by: Self.startsBefore),
+            // Cancelling a pass would end its job's schedule.
+            let sheddable = waiting.filter { !$0.hasStarted && $0.series == nil }
+            guard let time, let last = sheddable.max(by: Self.startsBefore),
                 last.priority < run.priority
             else { return .queueFull }
             cancel(

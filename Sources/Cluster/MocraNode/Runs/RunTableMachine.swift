@@ -176,9 +176,9 @@ struct RunTableMachine: Sendable {
             put(record)
             return .accepted(dropped: nil)
         }
-        // Only a run that has never started may be shed, so that no work is wasted.
+        // Only a run that has never started may be shed, so that no work is wasted and no schedule ends.
         let last = queue.reversed().lazy.compactMap { [runs] in runs[$0.id] }.first {
-            $0.starts == 0 && full.allSatisfy($0.modules.contains)
+            $0.starts == 0 && $0.pass == nil && full.allSatisfy($0.modules.contains)
         }
         guard mayShed, limits.policy(whenFull: full) == .shed, var last, last.priority < record.priority
         else {
