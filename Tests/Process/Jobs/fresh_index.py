@@ -1,4 +1,4 @@
-"""A scheduled job on three nodes keeps an index of a changing web, while nodes fail, retire and are restored."""
+"""A scheduled job keeps an index of a changing web, while its nodes fail, retire and are restored."""
 
 import json
 import os

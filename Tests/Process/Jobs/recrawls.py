@@ -101,7 +101,8 @@ def test_a_history_belongs_to_its_account_and_name_and_outlives_its_runs(lab):
     lab.mocra("backup", "snapshot", "--data-dir", node.data, "-o", lab.directory / "backup.tar.zst")
     node.wipe()
     lab.mocra("restore", lab.directory / "backup.tar.zst", "--data-dir", node.data)
-    wait_until("a ready node", lambda ready=node.start(): ready.get("/ready"))
+    node.start()
+    wait_until("a ready node", lambda: node.get("/ready"))
     assert new("--name", "web") == 0
     node.cli("accounts", "erase", "acme", "--yes")
     assert [new("--name", "web", key=ACME_KEY), new("--name", "web")] == [7, 0]
@@ -158,7 +159,8 @@ def test_a_continuous_job_revisits_within_its_rate_limit(lab, place):
 def test_a_complaint_is_listed_and_removed_through_the_api(lab, place):
     web, index = ChangingWeb(lab, sites=2, pages=4), Index(lab)
     fleet = Fleet(lab, {"sinks": [index.sink]}, **place)
-    node, job = fleet.nodes[-1], ["--from", web.ranks(lab.directory / "ranks.csv"), "--changes", "--name", "web"]
+    node = fleet.nodes[-1]
+    job = ["--from", web.ranks(lab.directory / "ranks.csv"), "--changes", "--name", "web"]
     runs = [run_of(fleet.submit(*job)) for _ in range(2)]
     own = sorted(url for url in documents(index.rows) if "//127.0.7.2:" in url)
     listed = map(json.loads, node.cli("log", "--domain", "127.0.7.2", "--json").stdout.splitlines())

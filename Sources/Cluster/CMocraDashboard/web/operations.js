@@ -4,14 +4,15 @@ import { get, isKeyRejected, post } from './api.js';
 import { refreshCluster } from './cluster.js';
 import { byId, numeric, renderTable, setBanner, setText, wide } from './dom.js';
 import { formatDateTime, formatDuration, formatNumber } from './format.js';
-import { gapsOf, refreshRun, runLink, stateCell, warningCells } from './run.js';
+import { gapsOf, refreshRun, runLink, staleShare, stateCell, warningCells } from './run.js';
 
 /**
  * The response fields that the panels use. GET /openapi.json has the full schemas.
  * @typedef {import('./dom.js').Row} Row
  * @typedef {Record<string, number>} Counts
+ * @typedef {import('./run.js').Changes} Changes
  * @typedef {{id: string, modules: string, pages: number, pages_per_second: number, items: number,
- *   account: string, changes?: Counts, queued: number, ledger: Counts,
+ *   account: string, changes?: Changes, queued: number, ledger: Counts,
  *   waits_for?: string, trouble?: string, forecast?: string, limit_advice?: string, name?: string}} ActiveRun
  * @typedef {{name: string, paused: string[], runs: ActiveRun[], errors: Counts, skipped: Counts,
  *   accounts?: string[],
@@ -71,10 +72,11 @@ const button = (text, perform) => ({ ...numeric(text), onClick: action(perform) 
 /** @type {(account: string) => import('./dom.js').Cell} */
 const accountCell = account => ({ text: account, style: 'account' });
 
-/** @type {(changes?: Counts) => string} */
-const formatChanges = changes =>
-  (changes ? ['new', 'changed', 'removed'].map(name => `${formatNumber(changes[name])}\u00a0${name}`) : [])
-    .join(', ');
+/** @type {(changes?: Changes) => string} */
+const formatChanges = changes => (changes ? [
+  ...['new', 'changed', 'removed'].map(name => `${formatNumber(changes[name])}\u00a0${name}`),
+  ...changes.freshness ? [`${staleShare(changes.freshness)}\u00a0stale`] : [],
+].join(', ') : '');
 
 /** @type {(engine: Engine) => void} */
 export function renderEngine(engine) {

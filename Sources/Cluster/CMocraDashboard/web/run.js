@@ -11,6 +11,7 @@ import { refreshSteering } from './steering.js';
  * The response fields that the dashboard uses. GET /openapi.json has the full schemas.
  * @typedef {import('./dom.js').Cell} Cell
  * @typedef {Record<string, number>} Counts
+ * @typedef {Counts & {freshness?: Counts}} Changes
  * @typedef {{code: string, subject: string, severity: string, count: number, example: string,
  *   cause: string, remedy: string, is_note?: boolean}} Warning
  * @typedef {{at: string, url: string, end: string, attempt: number, status?: number, error: string,
@@ -20,7 +21,7 @@ import { refreshSteering } from './steering.js';
  *   forecast?: string, node?: string, dead_letters: number, is_stopped?: boolean,
  *   figures: {duration_ms: number, pages: number, items: number, retries: number, bytes: number,
  *     errors: Counts, skipped: Counts, ledger: Counts, notices: string[], warnings?: Warning[],
- *     status_classes: Counts, changes?: Counts, backlog?: Counts}}} Run
+ *     status_classes: Counts, changes?: Changes, backlog?: Counts}}} Run
  */
 
 const ITEMS_MAX = 10;
@@ -36,8 +37,17 @@ const STATE_COLORS = { completed: 'good', limited: 'warn', suspended: 'warn', fa
 const CHANGES = {
   new: 'New', changed: 'Changed', removed: 'Removed', unchanged: 'Unchanged',
   not_modified: 'Pages not modified', overdue: 'Pages overdue',
-  refreshed_pages: 'Pages refreshed', new_pages: 'New pages', indexed_pages: 'Pages in the index',
 };
+const FRESHNESS = {
+  refreshed: 'Pages refreshed', new: 'New pages', carried: 'URLs carried over', pages: 'Pages in the index',
+};
+
+/** @type {(labels: Record<string, string>, counts?: Counts) => Record<string, string>} */
+const labeled = (labels, counts = {}) =>
+  Object.fromEntries(Object.entries(labels).map(([name, label]) => [label, formatNumber(counts[name] || 0)]));
+
+/** @type {(freshness: Counts) => string} */
+export const staleShare = ({ stale, pages }) => `${(100 * stale / Math.max(1, pages)).toFixed(1)}%`;
 
 /** The run's figures when its failures were last listed. */
 const listed = { id: '', state: '', pages: 0, atMs: 0 };
@@ -135,12 +145,10 @@ function renderRun(run) {
     },
   }));
   byId('run-changes').hidden = !changes;
-  const { stale_pages = 0, indexed_pages = 0 } = changes || {};
-  const staleShare = indexed_pages ? `${(100 * stale_pages / indexed_pages).toFixed(1)}%` : 'unknown';
+  const freshness = changes && changes.freshness;
   renderList('run-change-counts', Object.entries({
-    ...Object.fromEntries(Object.entries(CHANGES).map(([name, label]) =>
-      [label, formatNumber((changes && changes[name]) || 0)])),
-    'Stale (estimate)': staleShare,
+    ...labeled(CHANGES, changes),
+    ...freshness && { ...labeled(FRESHNESS, freshness), 'Stale (estimate)': staleShare(freshness) },
   }));
   byId('run-incomplete').hidden = !warnings.length;
   byId('run-incomplete').classList.toggle('incomplete', gapsOf(figures).length > 0);

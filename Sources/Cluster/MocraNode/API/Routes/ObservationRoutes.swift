@@ -111,7 +111,7 @@ struct ObservationRoutes: RouteGroup {
                     .init("waits_for", .string, isRequired: false), .init("ledger", counts),
                     .init("limited_by", .string, isRequired: false),
                     .init("limit_advice", .string, isRequired: false),
-                    .init("account", .string), .init("changes", counts, isRequired: false),
+                    .init("account", .string), .init("changes", ChangeCounts.schema, isRequired: false),
                     .init("name", .string, isRequired: false),
                 ]))),
         .init(

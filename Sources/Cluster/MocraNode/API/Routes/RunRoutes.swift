@@ -122,7 +122,8 @@ struct RunRoutes: RouteGroup {
                 .init("status_classes", counts), .init("errors", counts), .init("skipped", counts),
                 .init("ledger", counts), .init("suspended", .integer(nil)),
                 .init("notices", .array(.string)), .init("warnings", .array(warning), isRequired: false),
-                .init("changes", counts, isRequired: false), .init("backlog", counts, isRequired: false),
+                .init("changes", ChangeCounts.schema, isRequired: false),
+                .init("backlog", counts, isRequired: false),
                 .init("rules", .array(rule), isRequired: false),
                 .init("bottleneck", .string, isRequired: false),
                 .init("activity", RunActivity.schema, isRequired: false),
@@ -357,4 +358,11 @@ struct RunRoutes: RouteGroup {
         return APIResponse(content: .bytes(writer.bytes))
     }
 
+}
+
+extension ChangeCounts {
+    static let schema: APISchema = .object(
+        fields.map { .init($0.name, .integer(nil)) } + [
+            .init("freshness", .map(.integer(nil)), isRequired: false)
+        ])
 }

@@ -81,7 +81,7 @@ extension RunRecord {
 
     var historyBytes: Int {
         isLatestPass
-            ? (figures.changes.map { $0.new + $0.changed + $0.unchanged } ?? 0) * Self.historyBytesPerPage : 0
+            ? (figures.changes?.freshness?.pages ?? 0) * Self.historyBytesPerPage : 0
     }
 
     func checkNotSuperseded() throws(NodeError) {
