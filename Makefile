@@ -9,7 +9,7 @@ help:
 	@echo 'make check                  the quick check: lint, unit tests and the engine in memory'
 	@echo 'make test                   lint, unit tests, integration tests and fuzz corpora'
 	@echo 'make test-full [PART=…]     every check, or the named parts: test variants busy release drivers'
-	@echo '                            crash sites applications reachability cluster upgrade queues'
+	@echo '                            portable crash sites applications reachability cluster upgrade queues'
 	@echo '                            browser sinks encryption scrape publishers docs python deploy'
 	@echo '                            dist fuzz address thread (or both: sanitizers) consumers'
 	@echo 'make build                  release build of mocra and mocra-bench'

@@ -624,13 +624,16 @@ for target in package.targets {
     }
 }
 
-// An instrumented build takes minutes: scripts/sanitize leaves out of it what it does not test.
+// An instrumented build takes minutes: scripts/sanitize leaves out of it what it does not test. A build of
+// the tests compiles every target, so one with the trait Portable alone must leave out the fast path.
 if let names = Context.environment["MOCRA_LEAVE_OUT"] {
     let leftOut = Set(names.split(separator: " ").map(String.init))
     package.targets.removeAll { leftOut.contains($0.name) }
     package.products.removeAll { leftOut.contains($0.name) }
-    if leftOut.contains("MocraMacros") {
-        package.targets.first { $0.name == "MocraMessaging" }?.dependencies = []
+    for target in package.targets {
+        target.dependencies.removeAll {
+            if case .targetItem(let name, _) = $0 { leftOut.contains(name) } else { false }
+        }
     }
 }
 

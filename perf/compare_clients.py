@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares the CPU time per request of Fetcher, FetchClient and AsyncHTTPClient. See perf/README.md."""
+"""Compares the CPU time per request of Fetcher, FetchClient on each transport, and AsyncHTTPClient."""
 
 import argparse
 import itertools
@@ -49,7 +49,7 @@ def main() -> None:
     options = parser.parse_args()
     if options.rounds < 1 or options.requests < 4 * max(TASKS):
         parser.error(f"--rounds must be at least 1, and --requests at least {4 * max(TASKS)}")
-    programs = dict.fromkeys(("Fetcher", "FetchClient"), options.mocra_clients)
+    programs = dict.fromkeys(("Fetcher", "FetchClient", "Portable"), options.mocra_clients)
     if options.peer:
         programs["AsyncHTTPClient"] = options.peer
     columns = ["Protocol", "KiB", "Tasks", *(f"{name}, µs" for name in programs)]

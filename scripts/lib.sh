@@ -207,13 +207,14 @@ unpack_source() {
     tar -xf "$work/source" -C "$work" --strip-components=1 --no-same-owner
 }
 
-# serve_https DIRECTORY CERTIFICATE KEY: starts a server on loopback. Sets $port, and $server to its process.
+# serve_https DIRECTORY CERTIFICATE KEY [ADDRESS]: starts a server, by default on loopback. Sets $port, and
+# $server to its process.
 # shellcheck disable=SC2034
 serve_https() {
     exec 3< <(exec python3 -u - "$@" 2>"$logs/dist-site.log" <<'END'
 import functools, http.server, ssl, sys
 handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=sys.argv[1])
-server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler)
+server = http.server.ThreadingHTTPServer(((sys.argv[4:] or ["127.0.0.1"])[0], 0), handler)
 context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
 context.load_cert_chain(sys.argv[2], sys.argv[3])
 server.socket = context.wrap_socket(server.socket, server_side=True)

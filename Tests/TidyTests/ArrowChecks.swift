@@ -20,6 +20,7 @@ enum ArrowChecks {
     private static let client = ["", "Foundation", "Lifecycle", "NIO"].map {
         "Sources/Client/MocraClient" + $0
     }
+    private static let portableTransport = "Sources/Client/MocraClient/Transports/Portable"
     private static let aboveCluster = [
         "Sources/Cluster/MocraNode", "Sources/Commands/mocra", "Sources/mocra-bench",
     ]
@@ -122,8 +123,9 @@ enum ArrowChecks {
             only: [
                 "Sources/Commands/MocraDemoSite", "Sources/Cluster/MocraNode",
                 "Sources/Cluster/MocraCluster/Raft",
-                "Sources/Cluster/MocraCluster/TLS", "Sources/Client/MocraClientNIO",
+                "Sources/Cluster/MocraCluster/TLS", "Sources/Client/MocraClientNIO", portableTransport,
             ]),
+        ImportRule(module: "AsyncHTTPClient", within: ["Sources", "Tests"], only: [portableTransport]),
         ImportRule(module: "CRdKafka", within: ["Sources"], only: ["Sources/Cluster/MocraBrokers/Kafka"]),
         ImportRule(module: "CNats", within: ["Sources"], only: ["Sources/Cluster/MocraBrokers/NATS"]),
         ImportRule(module: "MocraRaft", within: ["Sources"], only: aboveEngine),

@@ -31,6 +31,24 @@ struct Planted: Sendable, CustomTestStringConvertible {
         Tidy.check(path: planted.path, text: planted.text).map(\.rule)
     }
 
+    private static let portable = "Sources/Client/MocraClient/A.swift"
+    private static let libc = "#if canImport(Glibc)\nimport Glibc\n#else\nimport Darwin\n#endif\n"
+
+    @Test(
+        "the source lint reports C, Glibc and Linux's calls in a portable target",
+        arguments: [
+            Planted(portable, "import Glibc", "portable"),
+            Planted(portable, "#if canImport(Glibc)\nimport Glibc\n#endif", "portable"),
+            Planted(portable, "import CNghttp2", "portable"),
+            Planted(portable, "import MocraFastPath", "portable"),
+            Planted(portable, "#if Client && os(Linux)\n#else\nimport MocraFastPath\n#endif", "portable"),
+            Planted(portable, "#if Client && os(Linux)\nimport MocraFastPath\n#endif"),
+            Planted(portable, libc + "let a = unsafe getrandom(&b, 1, 0)", "portable"),
+            Planted(portable, libc + "let a = unsafe open(b, O_TMPFILE)", "portable"),
+            Planted(portable, libc + "let a = unsafe open(b, O_RDONLY)"),
+        ])
+    func portability(_ planted: Planted) { #expect(rules(planted) == planted.rules) }
+
     @Test(
         "the source lint reports an import from a higher layer",
         arguments: [
@@ -50,13 +68,17 @@ struct Planted: Sendable, CustomTestStringConvertible {
             Planted("Sources/MocraFastPath/IO/RingLoop.swift", "import COpenSSL", "arrow"),
             Planted("Sources/MocraFastPath/IO/Fetcher.swift", "internal import Logging", "arrow"),
             Planted("Sources/Messaging/MocraMessaging/Queue/Queue.swift", "import HTTPTypes", "arrow"),
-            Planted("Sources/Messaging/MocraMessaging/Queue/Queue.swift", "import MocraFastPath", "arrow"),
             Planted(
-                "Sources/Messaging/MocraMessaging/Queue/Queue.swift", "import FoundationEssentials", "arrow"),
-            Planted("Sources/Messaging/MocraMessaging/Queue/Queue.swift", "import CNghttp2", "arrow"),
+                "Sources/Messaging/MocraMessaging/Queue/Queue.swift", "import MocraFastPath", "arrow",
+                "portable"),
+            Planted(
+                "Sources/Messaging/MocraMessaging/Queue/Queue.swift", "import FoundationEssentials", "arrow",
+                "portable"),
+            Planted(
+                "Sources/Messaging/MocraMessaging/Queue/Queue.swift", "import CNghttp2", "arrow", "portable"),
             Planted("Sources/MocraFastPath/URL/Url.swift", "import MocraMessagingFoundation", "arrow"),
             Planted(
-                "Sources/Messaging/MocraMessagingFoundation/A.swift", "public import FoundationEssentials"),
+                "Sources/Messaging/MocraMessagingFoundation/A.swift", "public import Foundation"),
             Planted("Sources/Client/MocraFastPathObservability/A.swift", "import NIOCore", "arrow"),
             Planted(
                 "Sources/Client/MocraFastPathObservability/A.swift", "import MocraFastPathTesting", "arrow"),

@@ -8,6 +8,7 @@ enum Tidy {
     static func check(path: String, text: String) -> [Violation] {
         let source = SourceText(path: path, text: text)
         return ArrowChecks.check(source)
+            + PortabilityChecks.check(source)
             + ShapeChecks.check(source, text: text)
             + MachineChecks.check(source)
             + HygieneChecks.check(source)

@@ -1,5 +1,5 @@
 // swift-tools-version: 6.2
-// The programs of compare_clients.py. A separate package, so that mocra does not depend on AsyncHTTPClient.
+// The programs of compare_clients.py. A separate package, so that mocra's builds need no AsyncHTTPClient.
 import PackageDescription
 
 let package = Package(
@@ -9,7 +9,7 @@ let package = Package(
         .executable(name: "async-http-client-peer", targets: ["async-http-client-peer"]),
     ],
     dependencies: [
-        .package(name: "mocra", path: "../.."),
+        .package(name: "mocra", path: "../..", traits: ["Client", "Portable"]),
         .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.2"),
         .package(url: "https://github.com/swift-server/async-http-client", .upToNextMinor(from: "1.37.0")),
     ],

@@ -27,6 +27,8 @@ extension FetchError {
 
     static var cancelled: FetchError { .final(.cancelled, "CANCELLED", "the fetch was cancelled") }
 
+    static var closed: FetchError { .final(.internal, "CLOSED", "the client was shut down") }
+
     /// A middleware's own error, with its advice on retrying.
     static func middleware(_ cause: any Error) -> FetchError {
         var error: FetchError = .final(.internal, "MIDDLEWARE", "a middleware failed: \(cause)")

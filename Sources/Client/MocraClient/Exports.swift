@@ -1,1 +1,5 @@
+@_exported public import MocraHTTP
+
+#if Client && os(Linux)
 @_exported public import MocraFastPath
+#endif

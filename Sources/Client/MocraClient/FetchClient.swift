@@ -13,39 +13,58 @@
 public final class FetchClient: Sendable {
     /// A client with the preset ``Configuration/untrustedURLs``. It starts on first use, and ignores
     /// ``shutdown()``.
-    public static let shared = FetchClient(.untrustedURLs, transport: SharedTransport())
+    public static let shared = FetchClient(
+        .untrustedURLs, transport: SharedTransport(), clock: EndlessClock())
 
     /// The settings that it was created with.
     public let configuration: Configuration
     package let transport: any FetchTransport
+    package let clock: any ClientClock
     let budgets: RetryBudgets
     let defaults: CallDefaults
-    /// The transport's fetcher, or nil if the transport is not a plain `NetworkTransport`. Calling it
-    /// directly saves two async frames for each request.
-    let fetcher: Fetcher?
+    let directLoader: DirectLoader?
 
-    /// Starts the client's threads.
-    /// - Errors: `.config` when a setting is out of range, or a file that it names is not readable.
+    /// Creates a client on the native transport, or on the portable one where only that is built.
+    /// - Errors: `.config` when a setting is out of range or not supported by that transport, or a file that
+    ///   it names is not readable.
     public convenience init(_ configuration: Configuration) throws(FetchError) {
         try configuration.check()
-        self.init(configuration, transport: try NetworkTransport(configuration))
+        try self.init(configuration, transport: try DefaultTransport(configuration))
     }
 
-    package init(_ configuration: Configuration, transport: any FetchTransport) {
+    /// Creates a client that sends each attempt through `transport`, and shuts it down with itself.
+    ///
+    /// The transport has its own network settings. Of `network`, the client checks only the address policy.
+    /// - Errors: `.config` when a setting is out of range, or if the address policy is `.publicOnly` and the
+    ///   transport does not declare it.
+    public convenience init(_ configuration: Configuration, transport: some FetchTransport) throws(FetchError)
+    {
+        try configuration.check()
+        guard configuration.network.addressPolicy == .any || transport.addressPolicy == .publicOnly else {
+            throw .invalid(
+                "network.addressPolicy is .publicOnly, but the transport declares no such guard"
+            )
+        }
+        self.init(configuration, transport: transport, clock: StoppableClock())
+    }
+
+    package init(_ configuration: Configuration, transport: any FetchTransport, clock: any ClientClock) {
         self.configuration = configuration
         self.transport = transport
+        self.clock = clock
         budgets = RetryBudgets(configuration.retryBudget)
         defaults = CallDefaults(configuration)
-        fetcher = (transport as? NetworkTransport)?.fetcher
+        directLoader = transport.directLoader
     }
 
     /// A client that shares everything with `other` except its transport.
     package init(_ other: FetchClient, transport: any FetchTransport) {
         configuration = other.configuration
         self.transport = transport
+        clock = other.clock
         budgets = other.budgets
         defaults = other.defaults
-        fetcher = nil
+        directLoader = nil
     }
 
     /// Sends a request, and returns the whole response.
@@ -61,8 +80,8 @@ public final class FetchClient: Sendable {
                 let (fetched, ending) =
                     if call.usesMiddleware {
                         try await call.middlewareChain(for: attempt).load()
-                    } else if let fetcher {
-                        try await fetcher.transfer(attempt)
+                    } else if let directLoader {
+                        try await directLoader.transfer(attempt)
                     } else {
                         try await transport.load(attempt)
                     }
@@ -116,7 +135,10 @@ public final class FetchClient: Sendable {
     /// with the code `CLOSED`. It is safe to call this twice, and while holding responses or streams.
     ///
     /// If an HTTP/2 server has just answered an upload early, this gives it 5 to 60 seconds to read the rest.
-    public func shutdown() async { await transport.shutdown() }
+    public func shutdown() async {
+        clock.stop()
+        await transport.shutdown()
+    }
 }
 
 extension FetchClient {

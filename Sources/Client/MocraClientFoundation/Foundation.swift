@@ -1,6 +1,11 @@
 // `URL`, `Data` and JSON for the client. FoundationEssentials has all three, without ICU.
-public import FoundationEssentials
 @_exported public import MocraClient
+
+#if canImport(FoundationEssentials)
+public import FoundationEssentials
+#else
+public import Foundation
+#endif
 
 extension URL: FetchURLConvertible {
     /// Parses this URL's absolute form by the URL Standard.

@@ -1,6 +1,6 @@
 // Recording does not allocate, unless a leased response's Content-Encoding is longer than 15 bytes.
 public import CoreMetrics
-public import MocraFastPath
+public import MocraClient
 
 /// Counts fetches and times their phases, under the names of mocra's own metrics.
 ///
@@ -60,12 +60,14 @@ public struct FetchMetrics: Sendable {
         (firstByte, total) = (timer("first_byte"), timer("total"))
     }
 
+    #if Client && os(Linux)
     /// Counts a leased response, and times its phases.
     public func record(_ response: borrowing FetchResponse) {
         record(
             response.status, isHTTP2: response.isHTTP2, wireBytes: response.wireBytes, response.timing,
             encoding: response.header("content-encoding"))
     }
+    #endif
 
     /// Counts a response, and times its phases.
     public func record(_ response: FetchedResponse) {
@@ -74,6 +76,7 @@ public struct FetchMetrics: Sendable {
             encoding: response.header("content-encoding"))
     }
 
+    #if Client && os(Linux)
     /// Counts a response whose body is still to come, and times its phases up to the head. Its bytes are not
     /// counted.
     public func record(_ stream: borrowing FetchStream) {
@@ -81,6 +84,7 @@ public struct FetchMetrics: Sendable {
             stream.status, isHTTP2: stream.isHTTP2, wireBytes: 0, stream.timing,
             encoding: stream.header("content-encoding"))
     }
+    #endif
 
     /// Counts a fetch that failed.
     public func record(_ error: FetchError) {

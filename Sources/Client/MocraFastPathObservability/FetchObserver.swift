@@ -1,5 +1,5 @@
 import Logging
-import MocraFastPath
+import MocraClient
 import Tracing
 
 /// Logs, counts and traces single fetches.

@@ -1,7 +1,7 @@
 // A wrapper that sees only requests and responses, so it also works around a mock and adds no cost to the
 // fetcher itself.
 public import Logging
-public import MocraFastPath
+public import MocraClient
 public import Tracing
 
 /// Where the spans of fetches go.
@@ -59,6 +59,7 @@ public struct ObservedFetcher<Base: HTTPFetching>: HTTPFetching {
     }
 }
 
+#if Client && os(Linux)
 extension ObservedFetcher where Base == Fetcher {
     /// Fetches one response as a lease, like `Fetcher.fetch`.
     /// - Errors: those of `Fetcher.fetch`.
@@ -99,3 +100,4 @@ extension ObservedFetcher where Base == Fetcher {
         }
     }
 }
+#endif

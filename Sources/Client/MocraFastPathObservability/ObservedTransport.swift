@@ -49,11 +49,7 @@ private struct ObservedTransport: FetchTransport {
 
     func shutdown() async { await base.shutdown() }
 
-    var now: LoopInstant { base.now }
-
-    func wait(ms: Int) async throws { try await base.wait(ms: ms) }
-
-    func wait(until time: LoopInstant) async throws { try await base.wait(until: time) }
+    var addressPolicy: AddressPolicy { base.addressPolicy }
 
     private struct Source: BodySource {
         let base: any BodySource

@@ -1,4 +1,4 @@
-internal import MocraFastPath
+internal import MocraClient
 internal import Synchronization
 
 /// A clock that moves only when it is advanced, so that tests of delays, timeouts and retries need not wait.

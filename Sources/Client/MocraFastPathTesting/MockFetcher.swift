@@ -1,4 +1,4 @@
-public import MocraFastPath
+public import MocraClient
 internal import Synchronization
 
 /// An in-memory fetcher for tests. It returns scripted responses and records the requests.

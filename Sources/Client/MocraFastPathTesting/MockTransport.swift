@@ -11,11 +11,12 @@ extension FetchClient {
         throws(FetchError)
     {
         try configuration.check()
-        self.init(configuration, transport: MockTransport(mock))
+        let transport = MockTransport(mock)
+        self.init(configuration, transport: transport, clock: transport)
     }
 }
 
-private final class MockTransport: FetchTransport {
+private final class MockTransport: FetchTransport, ClientClock {
     private let mock: MockFetcher
     private let elapsed: @Sendable () -> Duration
     private let sleepUntil: @Sendable (_ elapsed: Duration) async throws -> Void

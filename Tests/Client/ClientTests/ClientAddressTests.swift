@@ -61,7 +61,7 @@ struct ClientAddressTests {
     }
 
     @Test(
-        "the client resolves a failing host name again before its cached DNS result expires",
+        "the client resolves a failing host name again before its cached DNS result expires", .native("DNS"),
         arguments: [false, true])
     func moves(existed: Bool) async throws {
         let origin = try ScriptedOrigin { _ in Self.closing }
@@ -77,7 +77,8 @@ struct ClientAddressTests {
         withExtendedLifetime((origin, server)) {}
     }
 
-    @Test("open server-sent event streams beyond the pool's limit do not block other requests")
+    @Test(
+        "open server-sent event streams beyond the pool's limit do not block other requests", .native("Pool"))
     func eventStreams() async throws {
         let events = Script.chunked(["data: a\n\n"], headers: [("Content-Type", "text/event-stream")]).steps
         let origin = try ScriptedOrigin {

@@ -32,7 +32,7 @@ struct ClientCertificateTests {
         do { return try await client.get(nginx.url()).text } catch { return error.code }
     }
 
-    @Test("a renewed client certificate is used, and a half-written one blocks no call")
+    @Test("a renewed client certificate is used, and a half-written one blocks no call", .native("TLS"))
     func renewal() async throws {
         let client = try makeClient {
             $0.network.caFile = try authority.join("ca", [authority.rootPath])
@@ -67,11 +67,12 @@ struct ClientCertificateTests {
         dump(working.configuration, to: &shown)
         #expect(!shown.contains("PRIVATE"))
         let error = try await failure { try client(key: old.keyPath) }
-        #expect(error.message.hasSuffix("keyPEM is not the key of certificatePEM"))
+        let reason = isNative ? "keyPEM is not the key of certificatePEM" : "failedToLoadPrivateKey"
+        #expect(error.message.hasSuffix(reason))
     }
 
     @Test(
-        "a trusted intermediate CA verifies a server only if it allows serverAuth",
+        "a trusted intermediate CA verifies a server only if it allows serverAuth", .native("TLS"),
         arguments: ["serverAuth", "clientAuth"])
     func purpose(_ usage: String) async throws {
         let (root, middle) = (authority.rootPath.dropLast(4), authority.intermediatePath.dropLast(4))
@@ -85,7 +86,7 @@ struct ClientCertificateTests {
         #expect(usage == "serverAuth" ? result == "[]" : result.hasPrefix("TLS"), "\(result)")
     }
 
-    @Test("an intermediate in the CA file is trusted, and revocation still applies")
+    @Test("an intermediate in the CA file is trusted, and revocation still applies", .native("TLS"))
     func intermediate() async throws {
         let rows: [(authorities: [String], issuer: TestAuthority.Issuer, revoked: Int, outcome: String)] = [
             ([authority.intermediatePath], .intermediate, 8, "[]"),

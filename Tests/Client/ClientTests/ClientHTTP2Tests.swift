@@ -11,7 +11,9 @@ struct ClientHTTP2Tests {
         }
     }
 
-    @Test("the client treats WINDOW_UPDATE frames as a flood only beyond those that its upload needs")
+    @Test(
+        "the client treats WINDOW_UPDATE frames as a flood only beyond those that its upload needs",
+        .native("HTTP/2"))
     func uploadCredit() async throws {
         let origin = try await serve("upload", "upload-flood")
         let client = try await makeTLSClient()
@@ -35,7 +37,7 @@ struct ClientHTTP2Tests {
     }
 
     @Test(
-        "an upload with an early response completes despite pool eviction or shutdown",
+        "an upload with an early response completes despite pool eviction or shutdown", .native("HTTP/2"),
         arguments: [false, true])
     func lingers(shutsDown: Bool) async throws {
         let origin = try await serve("early-slow", "early-size")
@@ -58,7 +60,8 @@ struct ClientHTTP2Tests {
         withExtendedLifetime(origin) {}
     }
 
-    @Test("the HTTP/2 receive window grows, so a 16 MiB download takes under 32 round trips")
+    @Test(
+        "the HTTP/2 receive window grows, so a 16 MiB download takes under 32 round trips", .native("HTTP/2"))
     func windowGrows() async throws {
         let origin = try await serve("far")
         let whole = try await makeTLSClient().get(origin.url("far"))
@@ -72,7 +75,7 @@ struct ClientHTTP2Tests {
 
     @Test(
         "concurrent requests share one new HTTP/2 connection after a GOAWAY",
-        arguments: [(1_000, 15, 3), (1, 1, 91)])
+        arguments: isNative ? [(1_000, 15, 3), (1, 1, 91)] : [(1_000, 15, 3)])
     func sharesPending(requestsMax: Int, calls: Int, connectionsMax: Int) async throws {
         let nginx = try await http2Front(
             of: ScriptedOrigin([:]), directives: "keepalive_requests \(requestsMax); return 204;")
@@ -96,7 +99,7 @@ struct ClientHTTP2Tests {
         }
     }
 
-    @Test("an unanswered PING moves a GET to a new connection before its deadline")
+    @Test("an unanswered PING moves a GET to a new connection before its deadline", .native("HTTP/2"))
     func unansweredPing() async throws {
         // This origin serves one request on each connection, and then stops responding.
         let origin = try await serve("ok")

@@ -8,7 +8,9 @@ struct ClientLifetimeTests {
         .send(Script.head(200, [])), .sendRepeatedly(bytes("0123456789"), bytesMax: 1 << 40),
     ]
 
-    @Test("a released client frees its threads and sockets once its last response stream is released")
+    @Test(
+        "a released client frees its threads and sockets once its last response stream is released",
+        .native("Threads"))
     func dropping() async throws {
         let origin = try ScriptedOrigin { _ in .chunked(["a", "b"], pauseMs: 100) }
         // No other test starts nine loops, so the thread's name identifies this client.
@@ -73,7 +75,7 @@ struct ClientLifetimeTests {
     @Test("unread response streams do not starve other requests of receive buffers")
     func unreadStreams() async throws {
         let origin = try ScriptedOrigin { .html($0.target) }
-        let client = try makeClient { $0.network.receiveBuffers = 4 }
+        let client = try makeClient { if isNative { $0.network.receiveBuffers = 4 } }
         var streams: [FetchClient.Stream] = []
         for number in 0..<30 { streams.append(try await client.stream(origin.url("/\(number)"))) }
         for (number, stream) in streams.enumerated() {
@@ -118,7 +120,7 @@ struct ClientLifetimeTests {
         withExtendedLifetime(origin) {}
     }
 
-    @Test("200 concurrent calls all succeed with adaptive concurrency enabled")
+    @Test("200 concurrent calls all succeed with adaptive concurrency enabled", .native("Settings"))
     func window() async throws {
         let origin = try ScriptedOrigin { .html($0.target) }
         let client = try makeClient { ($0.network.window, $0.network.poolPerHost) = (FetchWindow(), 8) }

@@ -62,7 +62,9 @@ struct ClientRedirectTests {
         await FetchClient.shared.shutdown()
         #expect(try await failure { try await FetchClient.shared.stream(inside.url()) }.kind == .blocked)
         // A proxy on loopback stands in for the public site.
-        let site = try ScriptedOrigin { _ in .redirect(to: inside.url()) }
+        let site = try ScriptedOrigin {
+            $0.method == "CONNECT" ? [.send(Script.head(200, []))] : .redirect(to: inside.url())
+        }
         var configuration = FetchClient.Configuration.untrustedURLs
         configuration.network.proxy = .init(
             try FetchProxy(site.url(""), isTrusted: true), exceptions: "127.0.0.1")
@@ -70,7 +72,7 @@ struct ClientRedirectTests {
         #expect(
             error.code == "ADDRESS_BLOCKED"
                 && error.message.hasSuffix("(redirected from http://public.test/)"))
-        #expect(site.requests.count == 1 && inside.counts.accepted == 0)
+        #expect(site.requests.count { $0.method == "GET" } == 1 && inside.counts.accepted == 0)
     }
 
     @Test("the client does not follow redirect loops, unsafe targets or redirects that its policy forbids")
@@ -136,7 +138,7 @@ struct ClientRedirectTests {
                 """
             return try NginxServer([NginxSite(.directives(directives))])
         }
-        let client = try makeClient { $0.network.window = FetchWindow() }
+        let client = try makeClient { $0.network.window = isNative ? FetchWindow() : nil }
         var request = try FetchClient.Request(nginx.url())
         for path in [paths[0], nil, paths[1], paths[0]] {
             request.unixSocket = path

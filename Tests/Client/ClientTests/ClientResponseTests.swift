@@ -43,7 +43,7 @@ struct ClientResponseTests {
                     ? try await client.stream(url).body.collect(upTo: 1 << 20)
                     : try await client.get(url).body
             }
-            #expect(error.code == code)
+            #expect(error.code == (code == "BODY_UNCONFIRMED" && !isNative ? "DECODE" : code))
         }
     }
 
@@ -77,7 +77,7 @@ struct ClientResponseTests {
 
     @Test(
         "a response's length and encoding headers match its body, whether or not it was decompressed",
-        arguments: ["gzip", "br", "zstd"])
+        arguments: isNative ? ["gzip", "br", "zstd"] : ["gzip"])
     func decoding(coding: String) async throws {
         let plain = noise(300_000)
         let encoded = try await onThread {
@@ -113,14 +113,17 @@ struct ClientResponseTests {
             .response(status, headers: [("Content-Encoding", coding)], body: bytes("part"))
         }
         let client = try makeClient()
-        let response = try await client.get(origin.url(), headers: [HeaderField("Range", "bytes=5-8")])
+        let range = [HeaderField("Range", "bytes=5-8")]
+        let response = try await client.get(origin.url(), headers: range)
         #expect(response.text == "part" && response.header("content-encoding") == coding)
         #expect(origin.requests[0].header("accept-encoding") == "identity")
-        let stream = try await client.stream(origin.url())
+        let stream = try await client.stream(origin.url(), headers: isNative || status == 200 ? [] : range)
         #expect(try await stream.body.collect(upTo: 4) == bytes("part") && stream.headers == response.headers)
     }
 
-    @Test("the client decompresses a highly compressed body in bounded chunks, but refuses a bomb")
+    @Test(
+        "the client decompresses a highly compressed body in bounded chunks, but refuses a bomb",
+        .native("Compression"))
     func compression() async throws {
         let zeros = try await onThread { try Gzip.compress([UInt8](repeating: 48, count: 3 << 20)) }
         let origin = try ScriptedOrigin([
@@ -143,7 +146,9 @@ struct ClientResponseTests {
         #expect(sizes.reduce(0, +) == 64 << 20 && sizes.allSatisfy { $0 <= 17 << 20 })
     }
 
-    @Test("HTTP/1.1 trailers are delivered wherever the input is split", arguments: [1, 7, 1_000])
+    @Test(
+        "HTTP/1.1 trailers are delivered wherever the input is split", .native("Response"),
+        arguments: [1, 7, 1_000])
     func trailers(pieceBytes: Int) async throws {
         let whole =
             Script.head(200, [("Transfer-Encoding", "chunked")])
@@ -160,7 +165,7 @@ struct ClientResponseTests {
         #expect(try await stream.body.collect(upTo: 5) == bytes("hello") && stream.trailers == expected)
     }
 
-    @Test("HTTP/2 trailers are delivered with the response")
+    @Test("HTTP/2 trailers are delivered with the response", .native("Response"))
     func http2Trailers() async throws {
         let origin = try ScriptedOrigin { _ in .chunked(["hello"]) }
         let long = String(repeating: "x", count: 3_000)

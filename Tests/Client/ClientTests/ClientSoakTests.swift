@@ -5,7 +5,9 @@ import Testing
 
 @Suite("Client: long runs", .timeLimit(.minutes(30)))
 struct ClientSoakTests {
-    @Test("server reloads and DNS and certificate changes fail no GET, repeat no POST and leak nothing")
+    @Test(
+        "server reloads and DNS and certificate changes fail no GET, repeat no POST and leak nothing",
+        .native("Settings"))
     func soak() async throws {
         // Descriptors and memory can only be counted in a process without other tests.
         await #expect(processExitsWith: .success) {

@@ -1,13 +1,25 @@
+import Glibc
 import MocraClient
 import TestSupport
 import Testing
+
+#if Client && os(Linux)
+let isNative = true
+#else
+let isNative = false
+#endif
+
+extension Trait where Self == ConditionTrait {
+    /// For what only the native transport does. `topic` is its row in the manual's "Transports".
+    static func native(_ topic: String) -> Self { .enabled(if: isNative, "native transport only: \(topic)") }
+}
 
 /// A client that may reach loopback, and retries without waiting.
 func makeClient(_ change: (inout FetchClient.Configuration) throws -> Void = { _ in }) throws -> FetchClient {
     var configuration = FetchClient.Configuration.internalServices
     configuration.timeout = .seconds(120)
     configuration.network.connectTimeoutMs = 60_000
-    configuration.network.receiveBuffers = 64
+    if isNative { configuration.network.receiveBuffers = 64 }
     configuration.retry.schedule = .none
     try change(&configuration)
     return try FetchClient(configuration)
@@ -35,7 +47,7 @@ func noise(_ count: Int) -> [UInt8] {
 
 /// Compares with memcmp's speed in a debug build, and keeps megabytes out of a failure's message.
 func isSame(_ left: [UInt8], _ right: [UInt8]) -> Bool {
-    left.count == right.count && URLFingerprint(left.span) == URLFingerprint(right.span)
+    left.count == right.count && (unsafe memcmp(left, right, left.count)) == 0
 }
 
 func sequence(_ chunks: [[UInt8]]) -> AsyncStream<[UInt8]> {

@@ -235,8 +235,8 @@ struct OriginLimiterTests {
     @Test("a limiter's timer keeps its deadline if the mock's clock advances as the timer starts")
     func timerDeadline() async throws {
         let clock = HurriedClock()
-        let transport = try FetchClient(mock: MockFetcher(clock: clock)).transport
-        try await transport.wait(until: .init(nanoseconds: 10_000_000_000))
+        let clientClock = try FetchClient(mock: MockFetcher(clock: clock)).clock
+        try await clientClock.wait(until: .init(nanoseconds: 10_000_000_000))
         #expect(clock.deadline.value == .seconds(10))
     }
 

@@ -31,7 +31,7 @@ struct Call: ~Copyable {
 
     init(_ request: consuming FetchClient.Request, client: FetchClient, streams: Bool) throws(FetchError) {
         timeoutMs = request.timeout?.roundedUpMs ?? client.defaults.timeoutMs
-        let now = client.transport.now
+        let now = client.clock.now
         deadline = now.advanced(byMs: timeoutMs)
         do {
             try request.prepare(with: client.defaults)
@@ -61,7 +61,7 @@ struct Call: ~Copyable {
             history.retries == 0 && refusals == 0 && history.redirects.isEmpty && !hasBody
             && busyDeadline == nil
         if isAtStart || client.defaults.hasWindow { return timeoutMs }
-        return client.transport.now.milliseconds(to: deadline)
+        return client.clock.now.milliseconds(to: deadline)
     }
 
     // MARK: Attempts
@@ -154,7 +154,7 @@ struct Call: ~Copyable {
     /// The wait before connecting to a busy Unix socket again, for as long as connecting may take.
     private mutating func busyWaitMs(after error: FetchError) -> Int? {
         guard error.code == "SOCKET_BUSY" else { return nil }
-        let now = client.transport.now
+        let now = client.clock.now
         let end = busyDeadline ?? now.advanced(byMs: client.configuration.network.connectTimeoutMs)
         busyDeadline = end
         return now < end && rewinds() ? .random(in: 5...50) : nil
@@ -179,7 +179,7 @@ struct Call: ~Copyable {
         guard askedMs < RetryAfter.waitMsMax else { return nil }
         let waitMs = max(
             askedMs, policy.schedule.waitMs(retry: history.retries, random: .random(in: 0 ... .max)))
-        let now = client.transport.now
+        let now = client.clock.now
         let leftMs = client.defaults.hasWindow ? timeoutMs : now.milliseconds(to: deadline)
         guard waitMs < leftMs, upload?.isWhole ?? true || request.body.isEmpty,
             client.budgets.take(request.url, at: now), rewinds()
@@ -190,7 +190,7 @@ struct Call: ~Copyable {
 
     private func wait(ms: Int) async throws(FetchError) {
         do {
-            if ms > 0 { try await client.transport.wait(ms: ms) }
+            if ms > 0 { try await client.clock.wait(ms: ms) }
         } catch {
             throw .cancelled
         }
@@ -243,7 +243,7 @@ struct Call: ~Copyable {
         history.redirects.append(request.url)
         request.url = target
         request.rawTarget = nil
-        if leavesOrigin { client.budgets.began(target, at: client.transport.now) }
+        if leavesOrigin { client.budgets.began(target, at: client.clock.now) }
         return true
     }
 }

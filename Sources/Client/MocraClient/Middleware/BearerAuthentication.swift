@@ -82,7 +82,7 @@ public final class BearerAuthentication: FetchMiddleware {
     }
 
     private func token(for chain: MiddlewareChain) async throws -> Cached {
-        let clock: any GateClock = chain.client.transport
+        let clock: any GateClock = chain.client.clock
         let now: LoopInstant = clock.now
         if let cached = state.withLock({ Self.fresh($0, at: now) }) { return cached }
 

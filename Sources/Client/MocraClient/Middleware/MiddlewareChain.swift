@@ -110,14 +110,14 @@ final class MiddlewareChain: Sendable {
         request.headers = headers
         do throws(FetchError) {
             if !body.isEmpty { try await body.open(into: &request, upload: upload) }
-            if let deadline { request.timeoutMs = client.transport.now.milliseconds(to: deadline) }
+            if let deadline { request.timeoutMs = client.clock.now.milliseconds(to: deadline) }
             if streams {
                 let opened = try await client.transport.open(request)
                 return FetchClient.Reply(fetched: opened.head, rest: .streamed(opened), chain: self)
             }
             let (fetched, ending) =
-                if let fetcher = client.fetcher {
-                    try await fetcher.transfer(request)
+                if let loader = client.directLoader {
+                    try await loader.transfer(request)
                 } else {
                     try await client.transport.load(request)
                 }

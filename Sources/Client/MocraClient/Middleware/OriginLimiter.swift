@@ -46,7 +46,7 @@ public final class OriginLimiter: FetchMiddleware {
     /// Waits until the attempt may start, sends it, and learns from the result.
     public func intercept(_ attempt: FetchClient.Attempt) async throws -> FetchClient.Reply {
         attempt.chain.releasePermits()
-        let clock = attempt.chain.client.transport
+        let clock = attempt.chain.client.clock
         let origin = attempt.url.origin
         let arrival = clock.now
         var start = arrival
@@ -98,7 +98,7 @@ public final class OriginLimiter: FetchMiddleware {
     {
         let visit = Gates.Visit(
             at: arrival, deadline: chain.deadline, pauseEndMax: chain.waitEnd(from: arrival),
-            clock: chain.client.transport, owner: chain.client.defaults)
+            clock: chain.client.clock, owner: chain.client.defaults)
         do {
             return try await gates.enter(origin, visit)
         } catch {
@@ -107,7 +107,7 @@ public final class OriginLimiter: FetchMiddleware {
             case .cancelled: throw chain.failing(with: .cancelled)
             case .deadline: reason = "the deadline passed while the request waited for its origin's limits"
             case .paused(let until):
-                let seconds = (chain.client.transport.now.milliseconds(to: until) + 999) / 1_000
+                let seconds = (chain.client.clock.now.milliseconds(to: until) + 999) / 1_000
                 reason = "the origin's Retry-After lasts another \(seconds) s, which is beyond the deadline"
             }
             throw chain.failing(with: .final(.timeoutTotal, "ORIGIN_LIMITED", reason))

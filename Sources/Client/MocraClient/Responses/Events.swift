@@ -131,7 +131,7 @@ extension FetchClient {
                     Swift.max(parser.retryMs ?? waitMs, Self.waitsMs.lowerBound), Self.waitsMs.upperBound)
                 parser = ServerEventParser(eventBytesMax: events.eventBytesMax, lastID: parser.lastID)
                 do {
-                    try await client.transport.wait(ms: waitMs)
+                    try await client.clock.wait(ms: waitMs)
                 } catch {
                     isOver = true
                     throw .cancelled

@@ -1,4 +1,4 @@
-// Both clients parse the URL for each request, as AsyncHTTPClient does.
+// All clients parse the URL for each request, as AsyncHTTPClient does.
 import MocraClient
 import Workload
 
@@ -21,7 +21,10 @@ if workload.client == "Fetcher" {
         let concurrency = ConcurrencyLimitMachine.Configuration(limitMin: workload.tasks)
         configuration.middleware = [OriginLimiter(perSecond: 1e9, burst: 1_000, concurrency: concurrency)]
     }
-    let client = try FetchClient(configuration)
+    let client =
+        workload.client == "Portable"
+        ? try FetchClient(configuration, transport: PortableTransport(configuration))
+        : try FetchClient(configuration)
     try await workload.measure { [workload] in
         let response = try await client.get(workload.url)
         return .init(status: response.status, bytes: response.body.count, isHTTP2: response.isHTTP2)

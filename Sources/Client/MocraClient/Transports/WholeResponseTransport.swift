@@ -1,22 +1,19 @@
 internal import Synchronization
 
 extension FetchClient {
-    /// Creates a client that sends each attempt through `transport`, such as another HTTP library.
+    /// Creates a client that sends each attempt through a fetcher of whole responses.
     ///
     /// Redirects, retries, cookies and middleware work as usual. The transport enforces each request's
     /// `timeoutMs` and `bodyBytesMax`, and `network` does not apply. A stream's body arrives whole.
-    /// - Errors: `.config` when a setting is out of range, or if the address policy is not `.any`, since the
-    ///   client could not enforce it.
+    /// - Errors: `.config` when a setting is out of range, or if the address policy is not `.any`, since such
+    ///   a transport declares none.
     public convenience init(_ configuration: Configuration, transport: some HTTPFetching) throws(FetchError) {
-        try configuration.check()
-        guard configuration.network.addressPolicy == .any else {
-            throw .invalid("a custom transport must check addresses itself: set addressPolicy to .any")
-        }
-        self.init(configuration, transport: CustomTransport(transport, bytesMax: configuration.bodyBytesMax))
+        try self.init(
+            configuration, transport: WholeResponseTransport(transport, bytesMax: configuration.bodyBytesMax))
     }
 }
 
-private final class CustomTransport: FetchTransport {
+private final class WholeResponseTransport: FetchTransport {
     private let base: any HTTPFetching
     /// The limit for streams, which are held in memory too.
     private let bytesMax: Int
@@ -28,11 +25,11 @@ private final class CustomTransport: FetchTransport {
     }
 
     func load(_ request: FetchRequest) async throws(FetchError) -> (FetchedResponse, TransferEnding) {
-        if isClosed.load(ordering: .relaxed) { throw .final(.internal, "CLOSED", "the client was shut down") }
+        if isClosed.load(ordering: .relaxed) { throw .closed }
         var request = request
         let transfer = request.transfer.take()
         guard transfer?.unixSocket == nil, transfer?.rawTarget == nil else {
-            throw .invalid("a custom transport supports neither unixSocket nor rawTarget")
+            throw .invalid("an HTTPFetching transport supports neither unixSocket nor rawTarget")
         }
         let response = try await base.response(for: request)
         if let most = request.bodyBytesMax, response.body.count + (response.isTruncated ? 1 : 0) > most {
@@ -40,7 +37,7 @@ private final class CustomTransport: FetchTransport {
         }
         var ending = TransferEnding()
         ending.isTruncated = response.isTruncated
-        if request.method != "HEAD", response.status != 304 {
+        if response.hasBody(for: request) {
             ending.isDecoded = response.headers.has("content-encoding")
             ending.isChunked = response.headers.has("transfer-encoding")
         }
