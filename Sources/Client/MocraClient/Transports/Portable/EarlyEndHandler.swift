@@ -10,8 +10,10 @@ final class EarlyEndHandler: ChannelDuplexHandler {
     typealias InboundIn = HTTPClientResponsePart
     typealias OutboundIn = HTTPClientRequestPart
 
+    private enum Upload { case sending, flushing, written, failed }
+
     private var isSuccess: Bool = false
-    private var isRequestWritten: Bool = false
+    private var upload: Upload = .sending
     private var heldEnd: NIOAny?
 
     /// Adds one behind the handler that decodes the channel's responses.
@@ -23,7 +25,7 @@ final class EarlyEndHandler: ChannelDuplexHandler {
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         switch Self.unwrapInboundIn(data) {
         case .head(let head): isSuccess = head.status.code < 300
-        case .end where isSuccess && !isRequestWritten:
+        case .end where isSuccess && upload != .written:
             heldEnd = data
             return
         case .body, .end: break
@@ -33,12 +35,13 @@ final class EarlyEndHandler: ChannelDuplexHandler {
 
     func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
         guard case .end = Self.unwrapOutboundIn(data) else {
-            isRequestWritten = false
+            upload = .sending
             return context.write(data, promise: promise)
         }
         let written: EventLoopPromise<Void> = promise ?? context.eventLoop.makePromise()
-        written.futureResult.assumeIsolated().whenSuccess {
-            self.isRequestWritten = true
+        upload = .flushing
+        written.futureResult.assumeIsolated().whenComplete { result in
+            if case .success = result { self.upload = .written } else { self.upload = .failed }
             // AsyncHTTPClient may be in the middle of this write.
             if self.heldEnd != nil { context.eventLoop.assumeIsolated().execute { self.passEnd(context) } }
         }
@@ -46,17 +49,20 @@ final class EarlyEndHandler: ChannelDuplexHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        if upload == .flushing { upload = .failed }
         passEnd(context)
         context.fireErrorCaught(error)
     }
 
     func channelInactive(context: ChannelHandlerContext) {
+        // Its last frame closes an HTTP/2 stream before the write is reported. A failure is reported earlier.
+        if upload == .flushing { upload = .written }
         passEnd(context)
         context.fireChannelInactive()
     }
 
     private func passEnd(_ context: ChannelHandlerContext) {
-        if isRequestWritten, let end = heldEnd.take() { context.fireChannelRead(end) }
+        if upload == .written, let end = heldEnd.take() { context.fireChannelRead(end) }
     }
 }
 #endif

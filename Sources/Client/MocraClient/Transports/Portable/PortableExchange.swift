@@ -119,7 +119,9 @@ final class PortableExchange: BodySource {
                 throw .unprocessed
             } catch {
                 let failure = FetchError(portable: error, on: route, hasHead: false)
-                guard mayResend, failure.code == "CLOSED_EARLY" || failure.code == "RESET" else { throw failure }
+                guard mayResend, failure.code == "CLOSED_EARLY" || failure.code == "RESET" else {
+                    throw failure
+                }
                 mayResend = false
             }
         }
