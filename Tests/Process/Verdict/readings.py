@@ -134,7 +134,7 @@ def expect(entry, found, is_crawl):
     wanted = {
         name: row.differences.get(entry, row.topics if is_crawl else row.first) for name, row in TABLE.items()
     }
-    assert found == wanted
+    assert found == wanted, {name: found[name] for name in found if found[name] != wanted[name]}
 
 
 @pytest.fixture

@@ -49,6 +49,8 @@ def test_missing_pages_with_status_200_are_errors_and_lead_nowhere(lab, filler, 
     assert sum("error" not in item for item in junk.values()) == kept, junk
     assert set(errors(items).values()) == {"http_4xx"} and len(junk) <= 1 + 4 * kept
     assert site.extra_requests(items) == 2
+    run(lab, "crawl", site.url, *FAST, *ONE_AT_A_TIME, "--no-state", "-o", "pages.warc")
+    assert "mocra-missing" not in run(lab, "replay", "--warc", "pages.warc").stdout
     [warning] = summary["warnings"]
     assert (warning["code"], warning["example"]) == ("same_result", site.url + "/old/gone")
 
@@ -94,7 +96,9 @@ def test_an_unknown_firewall_is_a_stand_in(lab, is_list):
     else:
         items, summary = crawl(lab, site, *ONE_AT_A_TIME, code=3)
         rows = items.values()
-    assert [row.get("error") for row in rows if row["title"] == "Sorry"] == [None] + ["stand_in"] * 4
+    assert [row.get("error") for row in rows if row.get("title") not in TOPICS][1:] == [None] + [
+        "stand_in"
+    ] * 4
     assert warnings(summary)["stand_in"] == 4 and warnings(summary)["same_result"] == 1
 
 
@@ -148,7 +152,8 @@ def test_a_contact_form_under_a_language_is_no_gate(lab):
     assert not errors(crawl(lab, site, "--strict")[0])
 
 
-def test_a_stop_does_not_forget_a_page_that_lacked_its_cookie(lab):
+@pytest.mark.parametrize("limit", [2, 3])
+def test_a_stop_does_not_forget_a_page_that_lacked_its_cookie(lab, limit):
     class Gated(Site):
         def respond(self, request):
             reply = super().respond(request)
@@ -158,7 +163,7 @@ def test_a_stop_does_not_forget_a_page_that_lacked_its_cookie(lab):
 
     pages = topics()
     pages["/"] = Reply(pages["/"].body, headers={"Set-Cookie": "visitor=1"})
-    crawl(lab, Gated(lab, pages), "--state", "state", "--max-pages", "2", code=4)
+    crawl(lab, Gated(lab, pages), "--state", "state", "--max-pages", limit, code=4)
     run(lab, "crawl", "--resume", "state", "--max-pages", "-")
     assert {row["title"] for row in read_items(lab.directory / "items.jsonl")} >= set(TOPICS)
 
@@ -195,5 +200,5 @@ def test_a_forward_moves_a_document_only_to_content_of_its_own(lab):
     assert found["/cats"] == "changed" and found.keys().isdisjoint({"/ants", "/bees"})
     assert [documents(lab).count(f"# About {topic}") for topic in ("ants", "bees", "cats")] == [1, 1, 1]
     site.pages |= {f"/{topic}": forward("/closed") for topic in TOPICS} | {"/closed": article("holidays")}
-    assert changes(lab, site, "--documents") == {"/closed": "new"}
+    assert (found := changes(lab, site, "--documents")) == {"/closed": "new"}, found
     assert all(f"About {topic}" in documents(lab) for topic in TOPICS)

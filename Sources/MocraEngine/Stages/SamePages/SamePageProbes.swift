@@ -23,7 +23,11 @@ struct SamePageProbes {
         if likeness.relation(to: group.likeness) == .apartFromNumbers {
             guard let again = await attempt.probe(attempt.entry.payload, bytesMax: Self.bodyBytesMax),
                 likeness.hasSupportNumbers(unlike: group.likeness, again: PageLikeness(again))
-            else { return await unlessStopped(group) }
+            else {
+                // They differ in real figures.
+                group.likeness.isNotice = false
+                return await unlessStopped(group)
+            }
             group.ignoresNumbers = true
         }
         var evidence = SamePageMachine.Evidence(hasKnownPage: known != nil)

@@ -87,9 +87,11 @@ final class SamePageStage: ResponseStage, VerdictStage {
         if let group = page.host.machine.group(of: page.likeness, page.outline) {
             return group.finding != .untested || group.members.allSatisfy { Self.differ($0, member, page) }
         }
-        if let earlier, Self.differ(earlier.member, member, page) {
+        if let earlier, earlier.members.allSatisfy({ Self.differ($0, member, page) }) {
             page.host.machine.put(
-                Group(outline: page.outline, likeness: earlier.likeness, count: 1, members: [earlier.member]))
+                Group(
+                    outline: page.outline, likeness: earlier.likeness, count: earlier.members.count,
+                    members: earlier.members))
             return true
         }
         if isKept || page.mayBeGate {

@@ -3,11 +3,13 @@ import MocraFastPath
 /// The latest page of each title and size on a lane's hosts, so that a second one is noticed.
 ///
 /// A page is hashed only once another has its outline. A small page waits for that as a copy. A larger one
-/// cannot be compared any more, so its group begins with the second page.
+/// cannot be compared any more, so the tests begin at the third page.
 struct Sightings {
     private struct Sighting: Sendable {
         var member: SamePageMachine.Member
         var likeness: PageLikeness?
+        /// The page before, if it was too large to be compared.
+        var unhashed: SamePageMachine.Member?
         /// The pages in a row that were hashed in vain.
         var misses: Int = 0
         /// How many more pages pass without a hash.
@@ -44,9 +46,9 @@ struct Sightings {
         return isWanted
     }
 
-    /// Returns the earlier page with this outline, if it may be the same page.
+    /// Returns the earlier pages with this outline, if the last of them may be the same page.
     mutating func compare(_ likeness: PageLikeness, _ member: SamePageMachine.Member, key: UInt64)
-        -> (member: SamePageMachine.Member, likeness: PageLikeness)?
+        -> (members: [SamePageMachine.Member], likeness: PageLikeness)?
     {
         let copy: [UInt8]? = copies[key]
         return sightings.update(key, default: Sighting(member: member)) { sighting in
@@ -56,13 +58,15 @@ struct Sightings {
                 own = PageLikeness(
                     copy.span, at: earlier.ended.url, source: earlier.ended.page.redirectChain.first)
             }
+            let unhashed: SamePageMachine.Member? = exchange(
+                &sighting.unhashed, with: own == nil ? earlier : nil)
             sighting.member = member
             sighting.likeness = likeness
             // Matches count too: if they need no further hash, their group no longer asks for one.
             sighting.misses += 1
             sighting.unread = min(Self.unreadMax, 1 << (min(sighting.misses, 16) - Self.missesMax - 1))
             guard let own, likeness.saysEnough, likeness.relation(to: own) != .different else { return nil }
-            return (earlier, own)
+            return ([unhashed, earlier].compactMap(\.self), own)
         }
     }
 }

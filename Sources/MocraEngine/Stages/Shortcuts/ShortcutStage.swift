@@ -109,6 +109,15 @@ final class ShortcutStage: Feature, FetchStage, ResponseStage, VerdictStage {
             }
             if differs == true { lose(symptom.shortcuts, attempt) }
             sites.update(site) { $0.tested(symptom, differs: differs) }
+            // The run may stop before another page commits, and the cookies are stored already.
+            if differs == true, let store = context.store {
+                await context.failing { [sites, lost] in
+                    try await store.commit(host: attempt.url.host) { batch, _ in
+                        sites.write(site, &batch)
+                        lost.write(site, &batch)
+                    }
+                }
+            }
             if differs == nil, await attempt.services.dismissesWaitingPages() { return .putBack() }
             if differs != true { return accept(attempt) }
             break

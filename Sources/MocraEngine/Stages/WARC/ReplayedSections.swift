@@ -25,7 +25,8 @@ struct ReplayedSections {
         _ stored: () -> ArchivedResponse?
     ) -> Bool {
         // Another crawler's archive does not say which URLs its user has named.
-        guard applies, let facts = answer.facts else { return false }
+        guard applies, answer.facts != nil || !awaited.isEmpty else { return false }
+        let facts: ArchivedFacts = answer.facts ?? ArchivedFacts()
         let isSeed: Bool = facts.turn != nil && facts.parent == nil
         guard isSeed || !awaited.isEmpty || !sections.isEmpty,
             let url = answer.record.url.flatMap({ try? WebURL($0) })

@@ -127,6 +127,8 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         if let attempt {
             page.facts = facts(of: attempt).fields
             track(attempt, turn: nil)
+        } else if request.url.path != "/robots.txt" {
+            page.facts = ArchivedFacts().fields
         }
         return add(page, request, of: attempt?.page)
     }

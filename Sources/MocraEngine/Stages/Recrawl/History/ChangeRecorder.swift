@@ -142,7 +142,7 @@ struct ChangeRecorder {
         let sketch: TextSketch = stored?.sketch ?? TextSketch(bits: visit.id.hash.low)
         // A confirmation makes each page a group of its own.
         let end: UInt64 =
-            pass.confirmsRemovals ? visit.id.hash.low : visit.forwardTarget?.fingerprint.low ?? 0
+            pass.confirmsRemovals ? visit.id.hash.low : visit.forwardTarget?.fingerprint.high ?? 0
         var change = HeldChange(
             url: url.href, step: items.step, visit.items[0], text: end, sketch: sketch, previous: sketch,
             heldAt: now)
