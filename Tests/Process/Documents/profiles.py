@@ -74,6 +74,18 @@ def test_a_view_stays_left_out_when_a_markdown_file_links_to_it(lab: Lab, flag: 
     assert left_out(summary) == {"Trac views": 1}
 
 
+def test_the_special_pages_of_mediawiki_are_known_in_any_language(lab: Lab) -> None:
+    form = '<form id=searchform><input type=hidden name=title value="Toiminnot:Haku"></form>'
+    translated, index = "/wiki/Toiminnot:Oma_kieli/Saha", "/wiki/Toiminnot:Toimintosivut"
+    parts = f'<div class=mw-parser-output><a href="{translated}">Saha</a></div>'
+    parts += f'<li id=t-specialpages><a href="{index}">Toimintosivut</a></li>'
+    anchors = {"/wiki/Toiminnot:Tuoreet_muutokset": "Muutokset", "/wiki/Ohje:Saha": "Ohje"}
+    site = Site(lab, {"/": page("Etusivu", anchors, MEDIAWIKI + form + parts)})
+    _, summary = crawl(lab, site, "--documents", "--no-state")
+    assert {path for path in site.paths if ":" in path} == {translated, index, "/wiki/Ohje:Saha"}
+    assert left_out(summary) == {"MediaWiki views": 1}
+
+
 def test_the_later_pages_of_a_trac_query_are_fetched(lab: Lab) -> None:
     paging = '<div class=paging><a href="/app/query?order=id&page=2">2</a></div>'
     site = Site(lab, {"/": page("Tickets", {"/app/query?order=owner&page=2": "Owner"}, TRAC + paging)})
