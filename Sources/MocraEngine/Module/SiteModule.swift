@@ -187,12 +187,13 @@ struct SitePage: Node, BuiltInNode, SitemapReadingNode {
     ) throws(OutputFailure) -> Bool {
         // A saved file needs its item.
         let isSaved: Bool = features?.saving?.choice(for: response)?.isSaved == true
-        let isPlain: Bool = judge.readsPlainText && response.hasContent && response.documentFormat == nil
+        let isPlain: Bool = judge.comparesAllPages && response.hasContent && response.documentFormat == nil
         guard response.isHTML || isPlain && !isSaved && !response.isBodySkipped else { return false }
         let fields: [SiteFieldValue] = found(in: response).fields
+        let isWholePage: Bool = judge.comparesAllPages && features?.content?.extent == .wholePage
         guard
             var text = response.isHTML
-                ? DocumentText(response, fields: fields) : DocumentText(plain: response, fields: fields)
+                ? DocumentText(response, fields: fields, isWholePage: isWholePage) : DocumentText(plain: response, fields: fields)
         else { return false }
         let named: WebURL? = response.links(rel: "canonical").first?.url.canonicalized()
         let isOwn: Bool = named == response.url

@@ -74,6 +74,14 @@ def test_versions_sources_and_forms_of_a_page_get_no_row(lab: Lab, flag: str) ->
     assert set(items) == {"/", *pages}
 
 
+def test_a_sidebar_counts_only_where_the_rows_have_it(lab: Lab) -> None:
+    pages = {f"/ants?shop={n}": Reply(f"{post('ants').body}<aside><p>{n} in stock</aside>") for n in (1, 2)}
+    site = site_of(lab, pages)
+    flags = ("--documents", "--content=text", "--fresh")
+    assert set(crawl(lab, site, *flags)[0]) == {"/", "/ants?shop=1"}
+    assert set(crawl(lab, site, *flags, "--whole-page")[0]) == {"/", *pages}
+
+
 def test_seeds_and_the_entries_of_a_sitemap_keep_their_rows(lab: Lab) -> None:
     site = site_of(lab, {path: post("ants") for path in ("/ants", "/seed", "/listed")})
     entry = f"<url><loc>{site.url}/listed</loc></url>"

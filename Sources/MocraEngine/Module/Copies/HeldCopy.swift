@@ -12,7 +12,8 @@ enum CopyFate: Sendable {
 ///
 /// Isolation: the thread of a page's step.
 protocol CopyJudge: Sendable {
-    var readsPlainText: Bool { get }
+    /// Whether a page may lose its item without naming a canonical page.
+    var comparesAllPages: Bool { get }
 
     /// Also completes the page's details, and notes in `output` what the run has learned from it.
     func fate(of page: inout HeldCopy, _ response: borrowing Response, _ output: inout NodeOutput)

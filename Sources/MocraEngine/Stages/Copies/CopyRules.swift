@@ -34,7 +34,7 @@ struct CopyRules: CopyJudge {
         index = context.wantsDocuments(module: module) ? TextIndex.of(context) : nil
     }
 
-    var readsPlainText: Bool { index != nil }
+    var comparesAllPages: Bool { index != nil }
 
     // MARK: A page's step
 
