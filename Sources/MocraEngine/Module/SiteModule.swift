@@ -193,7 +193,8 @@ struct SitePage: Node, BuiltInNode, SitemapReadingNode {
         let isWholePage: Bool = judge.comparesAllPages && features?.content?.extent == .wholePage
         guard
             var text = response.isHTML
-                ? DocumentText(response, fields: fields, isWholePage: isWholePage) : DocumentText(plain: response, fields: fields)
+                ? DocumentText(response, fields: fields, isWholePage: isWholePage)
+                : DocumentText(plain: response, fields: fields)
         else { return false }
         let named: WebURL? = response.links(rel: "canonical").first?.url.canonicalized()
         let isOwn: Bool = named == response.url

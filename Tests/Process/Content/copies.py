@@ -64,7 +64,7 @@ def test_a_page_that_adds_something_is_written(lab, flags):
     pages["/bees"] = article("bees", more="<p>One more line.</p>")
     pages["/short"] = Reply("<title>App</title><p>Loading")
     pages["/short2"] = Reply("<title>App</title><link rel=canonical href=/short><p>Loading")
-    pages |= {"/lost": alias("cats", "/missing"), "/away": alias("cats", "http://localhost:9/")}
+    pages |= {"/lost": alias("cats", "/missing"), "/away": alias("cows", "http://localhost:9/")}
     pages |= {
         "/hidden2": alias("dogs", "/hidden"),
         "/hidden": article("dogs", "<meta name=robots content=noindex>"),

@@ -87,7 +87,7 @@ def test_seeds_and_the_entries_of_a_sitemap_keep_their_rows(lab: Lab) -> None:
     entry = f"<url><loc>{site.url}/listed</loc></url>"
     site.pages["/sitemap.xml"] = Reply(f"<urlset>{entry}</urlset>", "text/xml")
     items, _ = crawl(lab, site, site.url + "/seed", "--documents", "--sitemap")
-    assert set(items) == {"/", "/seed", "/listed"}
+    assert set(items) == {"/", "/sitemap.xml", "/seed", "/listed"}
 
 
 def test_a_copy_takes_the_place_of_a_page_that_goes(lab: Lab) -> None:

@@ -62,7 +62,8 @@ struct DocumentText: Sendable {
     /// Nil for a page that is too large to compare.
     init?(_ response: borrowing Response, fields: [SiteFieldValue], isWholePage: Bool = false) {
         guard response.documentFormat == nil, !response.isTruncated else { return nil }
-        let visible = VisibleText(of: response.document, isWholePage ? .wholePage : .mainLessNavigation, ignoring: [])
+        let visible = VisibleText(
+            of: response.document, isWholePage ? .wholePage : .mainLessNavigation, ignoring: [])
         guard visible.blocks.count <= Self.blocksMax else { return nil }
         byteCount = visible.text.utf8.count
         facts = Self.hash(of: fields) { [title = response.title] writer in

@@ -36,15 +36,18 @@ struct TextCover {
         return Self.length(of: lines.lazy.filter { places[$0.hash] == nil })
     }
 
-    /// Whether the text is most of `original`, and adds only controls that other pages have too.
+    /// Whether the text is that of `original` with other controls, which other pages have too. New controls,
+    /// such as a form, may take the place of up to half of it.
     func isView(of original: DocumentText) -> Bool {
         let known: Set<UInt64> = Set(original.blocks.map(\.hash))
         var rest: ArraySlice<Block> = original.blocks[...]
         var sharedBytes: Int = 0
+        var addsControl: Bool = false
         for block in text.blocks {
             if block.traits.contains(.control) {
                 let isTemplate: Bool = !block.traits.contains(.number) && places[block.hash] != nil
                 guard isTemplate || known.contains(block.hash) else { return false }
+                if !known.contains(block.hash) { addsControl = true }
                 continue
             }
             guard let index = rest.firstIndex(where: { $0.hash == block.hash }) else { return false }
@@ -52,7 +55,7 @@ struct TextCover {
             sharedBytes += Int(block.byteCount)
         }
         let prose: Int = Self.length(of: original.blocks.lazy.filter { !$0.traits.contains(.control) })
-        return sharedBytes >= Self.proseBytesMin && 2 * sharedBytes >= prose
+        return sharedBytes >= Self.proseBytesMin && (addsControl ? 2 : 1) * sharedBytes >= prose
             && Set(text.details?.media ?? []).isSubset(of: original.details?.media ?? [])
     }
 

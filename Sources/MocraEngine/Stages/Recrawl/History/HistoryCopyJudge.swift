@@ -10,7 +10,12 @@ struct KeptHistory: KeptPages {
         let id: HistoryKeys.ID = pass.id(of: Request(url), step: 0)
         guard let page = try pass.reader.page(id), page.itemCount > 0, page.hasContent, page.goneSince == 0
         else { return nil }
-        return try pass.reader.row(pass.keys.row(.text, id))
+        let accepted: DocumentText? = try pass.reader.row(pass.keys.row(.text, id))
+        guard page.isHeld, let held: HeldChange = try pass.reader.row(pass.keys.row(.held, id)),
+            let latest = held.copy?.text
+        else { return accepted }
+        // A text that is about to be replaced is no other page's original.
+        return latest.digest == accepted?.digest ? latest : nil
     }
 
     /// A possible copy waits for the end of the pass, since its canonical page may change or go until then.
