@@ -169,6 +169,8 @@ final class LossStage: Feature, VerdictStage {
     private func isPart(_ attempt: Attempt) -> Bool {
         let (page, codes) = (attempt.entry.payload, attempt.gaps.warnings.map(\.code))
         guard !codes.contains("robots_unavailable"), attempt.record.error != .robots else { return false }
+        // The lists that it would have replaced are fetched instead.
+        if page.nodeIndex != 0, LinkNote(page.request)?.kind == .sitemap { return false }
         if SiteSitemap.isListed(page.request) || codes.contains("pagination_failed") { return true }
         guard context.modules[attempt.module].has(.followsPageLinks), page.nodeIndex == 0,
             let parent = page.parent
