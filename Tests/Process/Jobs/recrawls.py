@@ -61,7 +61,7 @@ def test_a_schedule_keeps_an_index_fresh_until_its_history_is_deleted(lab, place
     assert passes[-1]["id"] == last["id"]
     for before, after in zip(passes, passes[1:], strict=False):
         assert before["ended_at"] <= after["created_at"]
-    assert "earlier pass" in fleet.post(f"/runs/{first}/resume", None).body.decode()
+    assert "earlier pass" in fleet.post(f"/runs/{first}/resume", None).body["error"]["message"]
     node.cli("runs", "web", "--resume")
     wait_for_passes(fleet, 0)
     node.cli("runs", "web", "--stop")
@@ -74,7 +74,7 @@ def test_a_schedule_keeps_an_index_fresh_until_its_history_is_deleted(lab, place
 
 def test_a_history_belongs_to_its_account_and_name_and_outlives_its_runs(lab):
     web = ChangingWeb(lab, sites=1, pages=7)
-    sinks = [{"type": "jsonl", "name": name, "path": f"{name}.jsonl"} for name in ("items", "other")]
+    sinks = [{"type": "jsonl", "name": name, "path": name + "-{run}.jsonl"} for name in ("items", "other")]
     fleet = Fleet(lab, {"store": {"retention": {"runs": 1}}, "sinks": sinks})
     node, job = fleet.nodes[0], [web.sites[0], "--changes", "-o", "sink:items", "--json"]
 
@@ -82,7 +82,7 @@ def test_a_history_belongs_to_its_account_and_name_and_outlives_its_runs(lab):
         return summary(fleet.submit(*job, *flags, **options))["changes"]["new"]
 
     assert "--name" in fleet.submit(*job).stderr
-    assert "--name" in fleet.post("/jobs", {"urls": web.sites, "changes": True}).body.decode()
+    assert "--name" in fleet.post("/jobs", {"urls": web.sites, "changes": True}).body["error"]["message"]
     assert [new("--name", "web"), new("--name", "web"), new("--name", "copy")] == [7, 0, 7]
     assert new("--name", "web", key=ACME_KEY) == 7
     refusals = {
@@ -230,5 +230,5 @@ def test_a_move_that_moves_nothing_fails(lab):
     web, fleet = ChangingWeb(lab, sites=1, pages=3), Fleet(lab)
     run = run_of(fleet.submit(web.sites[0], "--max-pages", "1"))
     answer = fleet.post(f"/jobs/{run}/move", None)
-    assert answer.status == 409 and b"no cluster with shards" in answer.body
+    assert answer.status == 409 and "no cluster with shards" in answer.body["error"]["message"]
     assert fleet.nodes[0].run(run)["state"] == "limited"

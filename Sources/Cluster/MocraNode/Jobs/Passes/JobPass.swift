@@ -64,8 +64,11 @@ extension RunRecord {
     /// What one page of a history counts against `retained_bytes_max`.
     private static let historyBytesPerPage: Int = 1_000
 
-    /// Identifies a job's passes among those of all accounts. Nil for any other run.
-    var seriesKey: String? { pass == nil ? nil : "\(account.utf8.count):\(account)/\(name ?? "")" }
+    /// Identifies a job's passes among those of all accounts, even before the record has its `job`. Nil for
+    /// any other run.
+    var seriesKey: String? {
+        pass == nil ? nil : "\(account.utf8.count):\(account)/\(meta[Self.nameKey] ?? "")"
+    }
 
     var isLatestPass: Bool { pass != nil && pass?.isSuperseded != true }
 
