@@ -74,6 +74,15 @@ def test_versions_sources_and_forms_of_a_page_get_no_row(lab: Lab, flag: str) ->
     assert set(items) == {"/", *pages}
 
 
+def test_a_short_text_has_copies_only_if_a_link_names_it(lab: Lab) -> None:
+    notice = document("Closed on Friday", "<h1>Closed on Friday</h1><p>The roof is being repaired.")
+    shell = document("App", "<h1>App</h1><p>Loading")
+    site = site_of(lab, {"/2.0/notice": notice, "/inbox": shell, "/drafts": shell})
+    site.pages["/notice"] = notice
+    site.pages["/"].body = f'{site.pages["/"].body}<a href="/notice">Closed on Friday</a>'
+    assert set(crawl(lab, site, "--documents")[0]) == {"/", "/notice", "/inbox", "/drafts"}
+
+
 def test_a_sidebar_counts_only_where_the_rows_have_it(lab: Lab) -> None:
     pages = {f"/ants?shop={n}": Reply(f"{post('ants').body}<aside><p>{n} in stock</aside>") for n in (1, 2)}
     site = site_of(lab, pages)

@@ -56,6 +56,12 @@ struct DocumentText: Sendable {
     /// Nil in a row of version 0.8.
     var details: Details?
 
+    /// Whether another page with this text is a copy. A short text needs a link that names it by its title.
+    var isDistinctive: Bool {
+        byteCount >= Self.bytesMin
+            || blocks.count > 1 && details?.standing.isTitled == true && details?.standing.parent != nil
+    }
+
     /// Equal for pages with the same title, text, images and selected fields.
     var digest: UInt64 { blocks.reduce(facts) { ($0 ^ $1.hash).scrambled } }
 
@@ -104,7 +110,7 @@ struct DocumentText: Sendable {
 
     /// Whether it has all blocks of `original` in their order, and adds only a few short notes.
     func repeats(_ original: DocumentText) -> Bool {
-        guard original.byteCount >= Self.bytesMin, blocks.count - original.blocks.count <= Self.notesMax
+        guard original.isDistinctive, blocks.count - original.blocks.count <= Self.notesMax
         else { return false }
         var missing = original.blocks[...]
         var addedBytes = 0

@@ -61,10 +61,11 @@ struct TextCover {
 
     /// Whether the text is plain, and `original` is rendered from it.
     func isSource(of original: DocumentText) -> Bool {
+        guard original.details?.isPlain == false else { return false }
         let rest: [Block] = unrendered(by: [original])
         // Markup, such as a directive, stands in other sources too.
         return rest.allSatisfy { !$0.traits.contains(.number) && places[$0.hash] != nil }
-            && 3 * Self.length(of: rest) <= text.byteCount
+            && 2 * Self.length(of: rest) < Self.length(of: text.blocks)
     }
 
     /// Whether the text is a list, and a source has each of its entries. An entry runs from link to link.

@@ -144,8 +144,9 @@ struct CopyRules: CopyJudge {
         guard !isUnchanged, !details.standing.isTitled else { return nil }
         let cover = TextCover(of: text, by: sources.map(\.text))
         if details.isPlain {
-            let original = sources.first { $0.text.details?.isPlain == false && cover.isSource(of: $0.text) }
-            return text.byteCount < DocumentText.bytesMin ? nil : original.map { .copy(of: $0.url) }
+            return sources.first { $0.text.isDistinctive && cover.isSource(of: $0.text) }.map {
+                .copy(of: $0.url)
+            }
         }
         let titled: [TextIndex.Source] = sources.filter {
             $0.text.details?.title.whole == details.title.whole
@@ -177,7 +178,7 @@ struct CopyRules: CopyJudge {
         guard let own = page.text.details, let other = source.text.details,
             page.text.hasSameBlocks(as: source.text), page.text.hasSameExtras(as: source.text)
         else { return false }
-        if page.text.byteCount < DocumentText.bytesMin {
+        if !source.text.isDistinctive {
             guard page.text.blocks.count > 1, page.url.path == source.url.path, own.links == other.links
             else {
                 return false
