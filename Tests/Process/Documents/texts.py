@@ -74,6 +74,18 @@ def test_versions_sources_and_forms_of_a_page_get_no_row(lab: Lab, flag: str) ->
     assert set(items) == {"/", *pages}
 
 
+def test_an_empty_list_is_written_once(lab: Lab) -> None:
+    orders = "<form><select>" + "".join(f"<option>{prose(n, 3)}" for n in range(9)) + "</select></form>"
+    pages, views = {}, {}
+    for name in "saws", "axes":
+        entries = [f'<h2><a href="/">{prose((name, n), 2)}</a></h2><p>{n} EUR' for n in range(3)]
+        pages[f"/{name}"] = document(name, f"<h1>{name}</h1><p>3 results{orders}{''.join(entries)}")
+        views[f"/{name}?f=one"] = document(name, f"<h1>{name}</h1><p>1 result{orders}{entries[1]}")
+        views[f"/{name}?f=none"] = document(name, f"<h1>{name}</h1><p>0 results<p>Nothing was found.")
+    items, _ = crawl(lab, site_of(lab, pages | views), "--documents")
+    assert set(items) == {"/", *pages, "/axes?f=none"}
+
+
 def test_a_short_text_has_copies_only_if_a_link_names_it(lab: Lab) -> None:
     notice = document("Closed on Friday", "<h1>Closed on Friday</h1><p>The roof is being repaired.")
     shell = document("App", "<h1>App</h1><p>Loading")

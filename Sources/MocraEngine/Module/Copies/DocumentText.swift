@@ -7,7 +7,7 @@ struct DocumentText: Sendable {
         struct Traits: OptionSet, Sendable {
             /// A link starts in it, and so may an entry of a list. In plain text, it starts a paragraph.
             static let leads: Traits = Traits(rawValue: 1)
-            /// It is short, and all of it is in a link, a button or a form.
+            /// It is short or a menu, and all of it is in a link, a button or a form.
             static let control: Traits = Traits(rawValue: 2)
             /// It has a digit outside a menu.
             static let number: Traits = Traits(rawValue: 4)
@@ -138,7 +138,9 @@ struct DocumentText: Sendable {
     private static func block(_ visible: VisibleText.Block, names: Set<Substring>) -> Block {
         let text = Array(visible.text.drop { $0 == UInt8(ascii: " ") })
         var block = Block(text, traits: visible.hasLink ? .leads : [])
-        if visible.isControl, text.count <= controlBytesMax { block.traits.insert(.control) }
+        if visible.isControl, visible.hasMenu || text.count <= controlBytesMax {
+            block.traits.insert(.control)
+        }
         if visible.hasMenu { block.traits.remove(.number) }
         if text.count <= noteBytesMax, !visible.hasCode, isNote(text, names: names) {
             block.mark |= UInt64(text.count)
@@ -148,7 +150,7 @@ struct DocumentText: Sendable {
 
     private mutating func markCounts(in visible: VisibleText) {
         let digits: [UInt8] = Array(String(blocks.count(where: \.leads)).utf8)
-        for index in 0..<(blocks.firstIndex(where: \.leads) ?? 0) {
+        for index in 0..<(blocks.firstIndex(where: \.leads) ?? blocks.count) {
             let text: ArraySlice<UInt8> = visible.blocks[index].text
             guard text.count <= Self.controlBytesMax, text.filter(ASCII.isDigit) == digits else { continue }
             blocks[index].traits.insert(.count)

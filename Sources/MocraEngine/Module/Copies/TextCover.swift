@@ -37,7 +37,7 @@ struct TextCover {
     }
 
     /// Whether the text is that of `original` with other controls, which other pages have too. New controls,
-    /// such as a form, may take the place of up to half of it.
+    /// such as a form, may take the place of up to two thirds of it.
     func isView(of original: DocumentText) -> Bool {
         let known: Set<UInt64> = Set(original.blocks.map(\.hash))
         var rest: ArraySlice<Block> = original.blocks[...]
@@ -55,7 +55,7 @@ struct TextCover {
             sharedBytes += Int(block.byteCount)
         }
         let prose: Int = Self.length(of: original.blocks.lazy.filter { !$0.traits.contains(.control) })
-        return sharedBytes >= Self.proseBytesMin && (addsControl ? 2 : 1) * sharedBytes >= prose
+        return sharedBytes >= Self.proseBytesMin && (addsControl ? 3 : 1) * sharedBytes >= prose
             && Set(text.details?.media ?? []).isSubset(of: original.details?.media ?? [])
     }
 
@@ -71,7 +71,7 @@ struct TextCover {
     /// Whether the text is a list, and a source has each of its entries. An entry runs from link to link.
     var isList: Bool {
         let blocks: [Block] = text.blocks
-        guard blocks.contains(where: \.leads), !sources.contains(where: isVariant(of:)),
+        guard blocks.contains(where: \.leads) ? !sources.contains(where: isVariant(of:)) : isEmptyList,
             Set(text.details?.media ?? []).isSubset(of: sources.lazy.flatMap { $0.details?.media ?? [] })
         else { return false }
         var start: Int = 0
@@ -87,6 +87,16 @@ struct TextCover {
             start += length
         }
         return true
+    }
+
+    /// Whether it counts no entries, where a source with its title counts some.
+    private var isEmptyList: Bool {
+        func counts(_ text: DocumentText) -> Bool { text.blocks.contains { $0.traits.contains(.count) } }
+        return counts(text)
+            && sources.contains {
+                $0.details?.title.whole == text.details?.title.whole && counts($0)
+                    && $0.blocks.count(where: \.leads) > 1
+            }
     }
 
     /// How many blocks agree with a source's, up to where an entry ends in either.
@@ -108,7 +118,8 @@ struct TextCover {
 
     /// Whether the page is about this run, which another page only quotes.
     private func isQuoted(_ run: ArraySlice<Block>) -> Bool {
-        let length: Int = Self.length(of: run)
+        // A menu for sorting may be longer than a list's only entry.
+        let length: Int = Self.length(of: run.lazy.filter { !$0.traits.contains(.control) })
         return 2 * length > text.byteCount && length >= Self.proseBytesMin * max(1, run.count(where: \.leads))
     }
 
