@@ -306,7 +306,7 @@ def test_the_entries_of_a_menu_are_read_also_after_a_resume(lab, element):
 def test_the_rows_of_a_table_are_no_menu_although_every_page_has_them(lab, row):
     rows = "".join(row.format(name) for name in ("ann", "bob", "cy"))
     body = Reply(f'<a href="/users/ann/posts">Ann</a><nav><ul>{rows}</ul></nav>')
-    site = Site(lab, {"/": body, "/users/ann/posts": body})
+    site = Site(lab, {"/": body, "/users/ann/posts": Reply(f"<title>Posts</title>{body.body}")})
     run(lab, "crawl", site.url, *MEMBER, *FAST)
     assert fetched(site) == {"/users/ann/posts"}
 
