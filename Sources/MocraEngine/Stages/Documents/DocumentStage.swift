@@ -162,7 +162,13 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         if case .filter(.filter) = verdict, let warning = exclusions[attempt.id] {
             attempt.services.count { $0.warn(warning) }
         }
-        if let index = order.index { remember(verdict, attempt, note, index) }
+        if let index = order.index {
+            remember(verdict, attempt, note, index)
+            if case .commit = verdict, isDetour(attempt) {
+                attempt.output.replaceItems(with: ItemBatch())
+                attempt.output.skip(for: .dropped)
+            }
+        }
         // The target of a redirect only inherits the note, and an error says nothing about a pattern.
         guard case .commit = verdict, attempt.page.nodeIndex == 0, !attempt.page.isRedirect,
             attempt.decision == .parse || attempt.next != nil
@@ -172,6 +178,15 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         let wasPutLast: Bool = LinkNote.Tier.demoted ~= attempt.entry.priority || note?.tier == .suspect
         order.count(isView: note?.kind == .view, hasItem: hasItem, wasPutLast: wasPutLast)
         return verdict
+    }
+
+    /// Whether a link only sends a guest to a form that is to lead back to it, as "Reply" does.
+    private func isDetour(_ attempt: Attempt) -> Bool {
+        guard let target = attempt.next?.request.url, [302, 303, 307].contains(attempt.record.status),
+            !attempt.page.isStart, !attempt.output.items.isEmpty
+        else { return false }
+        return ReturnAddress.otherPairs(of: target, from: attempt.url) != nil && !isListed(attempt.url)
+            && !order.context.credentials.areUsed(by: attempt.module)
     }
 
     /// Adds what a page has taught a crawl for documents to the page's commit.
