@@ -4,9 +4,11 @@ import json
 import time
 
 import pytest
+from Content.sites import article
 from harness import wait_until
 from Jobs.index import ChangingWeb, Index, documents
 from Jobs.support import ACME_KEY, Fleet, crawl, run_of, summary
+from Reachability.network import isolated, site_on_port
 
 CLUSTER = [pytest.mark.slow, pytest.mark.cluster]
 PLACES = [
@@ -177,17 +179,16 @@ def test_a_complaint_is_listed_and_removed_through_the_api(lab, place):
     assert len(documents(index.rows)) == 8
 
 
+@isolated
 def test_a_domain_covers_its_subdomains_and_a_fallback_is_no_failure(lab):
-    web = ChangingWeb(lab, sites=1, pages=1)
-    port, state = web.sites[0].rpartition(":")[2], lab.directory / "state"
-    hosts = ["site.test", "www.site.test", "othersite.test"]
-    web.pages |= {f"{web.sites[0]}/1": 0}
-    job = [f"{host}:{port}/1" for host in hosts] + ["--changes", "--state", state]
-    job += [word for host in hosts for word in ("--resolve", f"{host}:*:127.0.7.1")]
+    site_on_port(lab, {"/": article("bees")}, "127.0.0.1", 80)
+    hosts, state = ["site.test", "shop.site.test", "othersite.test"], lab.directory / "state"
+    job = [*hosts, "--changes", "--state", state]
+    job += [word for host in hosts for word in ("--resolve", f"{host}:*:127.0.0.1")]
     assert len(documents(local_rows(lab, *job))) == 3
     listed = lab.mocra("log", "--state", state, "--domain", "site.test", "--json").stdout.splitlines()
     fetched = [row["url"] for row in map(json.loads, listed) if row.get("status") == 200]
-    assert sorted(fetched) == [f"http://{host}:{port}/1" for host in hosts[:2]]
+    assert sorted(fetched) == ["http://shop.site.test/", "http://site.test/"]
     assert len(listed) == 4 and not lab.mocra("log", "--state", state, "--failed").stdout
     lab.mocra("domains", "block", "site.test", "--remove", "--state", state)
     rows = [json.loads(line) for line in crawl(lab, *job, *LOCAL).stdout.splitlines()]
