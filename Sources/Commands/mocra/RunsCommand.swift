@@ -71,11 +71,12 @@ struct RunsCommand: AsyncParsableCommand {
         }
         if job { return try await printJob(id) }
         guard !actions.isEmpty else { return try await show(id) }
-        Terminal.printError("mocra: run \(id) \(try await act(on: id))")
+        let outcome = try await act(on: &id)
+        Terminal.printError("mocra: run \(id) \(outcome)")
     }
 
-    /// Returns what has become of the run.
-    private func act(on id: String) async throws -> String {
+    /// Returns what has become of the run, which may be a later pass than the given one.
+    private func act(on id: inout String) async throws -> String {
         let query = force ? "?force=true" : ""
         if cancel {
             _ = try await node.ask("/runs/\(id)/cancel" + query, method: "POST")
@@ -95,7 +96,8 @@ struct RunsCommand: AsyncParsableCommand {
         if stop {
             _ = try await node.ask("/runs/\(id)/stop", method: "POST")
             // The next pass may have begun before the stop arrived.
-            let state = try await waitForEnd(of: try await node.address.latestRunID(of: id))
+            id = try await node.address.latestRunID(of: id)
+            let state = try await waitForEnd(of: id)
             return state == "stopped"
                 ? state : "is stopped, and had \(state == "limited" ? "reached a limit" : state)"
         }
@@ -183,6 +185,7 @@ extension NodeAddress {
         guard try await ask("/runs/\(id)")["pass"]["is_superseded"].count > 0 else { return id }
         return try await ask("/jobs/\(id)/latest")["run_id"].text ?? id
     }
+
     /// The id of the run that a user has given by its id, its name or the start of its id.
     func runID(of text: String) async throws -> String {
         if let id = UUIDv7(text) { return id.description }

@@ -227,6 +227,17 @@ def test_a_cluster_takes_recrawls_once_all_members_can_run_them(lab):
     wait_until("the job", lambda: fleet.submit(*job, "--changes").returncode == 0)
 
 
+def test_a_name_exports_the_last_whole_pass(lab):
+    web, fleet = ChangingWeb(lab, sites=2, pages=4), Fleet(lab)
+    node, job = fleet.nodes[0], [*web.sites, "--changes", "--name", "web"]
+    fleet.submit(*job)
+    whole = node.cli("domains", "export", "--run", "web").stdout
+    assert len(whole.splitlines()) == 3
+    running = fleet.submit(*job, "--delay", "1m", "--detach").stdout.strip()
+    assert node.cli("domains", "export", "--run", "web").stdout == whole
+    assert node.cli("domains", "export", "--run", running, check=False).stdout != whole
+
+
 def test_a_move_that_moves_nothing_fails(lab):
     web, fleet = ChangingWeb(lab, sites=1, pages=3), Fleet(lab)
     run = run_of(fleet.submit(web.sites[0], "--max-pages", "1"))

@@ -100,10 +100,32 @@ struct SteeredCrawl: ParsableArguments {
             return try await crawl.open { try $0.domains.forEach(by: order, visit) }
         }
         var all: [DomainSummary] = []
-        try await node.forEachPage(of: "/runs/\(try await id(run))/export/domains", [:]) { page in
+        let id = try await exportedID(run)
+        try await node.forEachPage(of: "/runs/\(id)/export/domains", [:]) { page in
             all += try JSONDecoder().decode(Listing.self, from: Data(page.bytes)).domains
         }
+        guard !all.isEmpty else { throw ExitError(ExitError.failed, "run \(id) has no domains") }
         try order.rank(all, visit)
+    }
+
+    /// A job's name stands for its last whole pass here, since each pass counts its votes anew.
+    private func exportedID(_ run: String?) async throws -> String {
+        let given = try await id(run)
+        let latest = try await node.ask("/runs/\(given)")
+        let latestID = latest["id"].text ?? given
+        guard latest["pass"].isObject, run == nil || run == latest["name"].text else { return latestID }
+        var pass = latest
+        while !["completed", "limited"].contains(pass["state"].text) {
+            // Retention may have deleted it.
+            guard let previous = pass["pass"]["previous"].text,
+                let earlier = try? await node.ask("/runs/\(previous)")
+            else {
+                Terminal.printError("mocra: no whole pass was found, so these are the figures of \(latestID)")
+                return latestID
+            }
+            pass = earlier
+        }
+        return pass["id"].text ?? latestID
     }
 
     /// Whether this is a local crawl that has no history, and so knows no items.
