@@ -130,9 +130,9 @@ struct SiteSitemap: Node {
             request.url, reason: record.message.isEmpty ? "status \(record.status)" : record.message)
     }
 
-    /// Whether the request is for a sitemap that robots.txt or another sitemap has named.
-    static func isListed(_ request: Request) -> Bool {
-        request.notes[levelNote] != nil && request.notes[guessNote] == nil
+    /// How many sitemap indexes have led to a sitemap that the site has named. Nil for any other request.
+    static func level(ofListed request: Request) -> Int? {
+        request.notes[guessNote] == nil ? request.notes[levelNote] : nil
     }
 
     /// Fetches a URL again as a sitemap.

@@ -180,7 +180,8 @@ def test_markdown_files(lab: Lab) -> None:
     description = 'a: "b" \\ # c\x7f \u2028 --- {d} \U0001f41d'
     head = f'<meta name=description content="{html.escape(description)}">'
     paths = ("/index.html", "/guide/", "/guide/a.html", "/%2E%2E%2F%2E%2E%2Fout", "/list?page=2")
-    site = Site(lab, {"/": links(*paths)} | {path: article(f"topic {n}", head) for n, path in enumerate(paths)})
+    pages = {path: article(f"topic {number}", head) for number, path in enumerate(paths)}
+    site = Site(lab, {"/": links(*paths)} | pages)
     items, summary = crawl(lab, site, "--markdown-dir", "md", "--whole-page")
     assert files_in(lab.directory / "md") == {item["markdown_path"] for item in items.values()}
     assert len(items) == 6 and warnings(summary) == {"file_renamed": 1}

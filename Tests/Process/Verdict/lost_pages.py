@@ -35,12 +35,16 @@ def test_a_failed_next_page_is_a_certain_loss_unless_it_is_missing(lab, status, 
     assert ("pages_lost" in warnings(crawl(lab, site, *NO_RETRIES, code=code)[1])) == bool(code)
 
 
-@pytest.mark.parametrize(("is_listed", "status", "code"), [(True, 500, 3), (True, 404, 0), (False, 500, 0)])
+@pytest.mark.parametrize(("is_listed", "status", "code"), [(True, 500, 3), (True, 403, 0), (False, 500, 0)])
 def test_a_failed_sitemap_is_a_certain_loss_if_the_site_has_listed_it(lab, is_listed, status, code):
     site = Site(lab, {"/": article("bees"), "/sitemap.xml": Reply(status=status)})
     if is_listed:
         site.pages["/robots.txt"] = Reply(f"Sitemap: {site.url}/sitemap.xml", "text/plain")
     crawl(lab, site, "--sitemap", *NO_RETRIES, code=code)
+
+
+def test_a_closed_post_with_a_number_is_no_next_page(lab):
+    crawl(lab, Site(lab, {"/": links("/?p=17"), "/?p=17": Reply(status=403)}))
 
 
 def test_assets_do_not_dilute_the_lost_share(lab):

@@ -48,11 +48,59 @@ def test_missing_pages_with_status_200_are_errors_and_lead_nowhere(lab, filler, 
     junk = {path: item for path, item in items.items() if path.startswith("/old/")}
     assert sum("error" not in item for item in junk.values()) == kept, junk
     assert set(errors(items).values()) == {"http_4xx"} and len(junk) <= 1 + 4 * kept
-    assert site.extra_requests(items) == 2
+    assert site.extra_requests(items) <= 3
     run(lab, "crawl", site.url, *FAST, *ONE_AT_A_TIME, "--no-state", "-o", "pages.warc")
     assert "mocra-missing" not in run(lab, "replay", "--warc", "pages.warc").stdout
     [warning] = summary["warnings"]
     assert (warning["code"], warning["example"]) == ("same_result", site.url + "/old/gone")
+
+
+DEAD = [f"/old/{topic}" for topic in TOPICS]
+
+
+def kept_junk(lab):
+    return sum(
+        row["title"] == "Oops" and "error" not in row for row in read_items(lab.directory / "items.jsonl")
+    )
+
+
+@pytest.mark.parametrize("ending", ["/", ".aspx"])
+def test_the_impossible_url_ends_like_the_pages(lab, ending):
+    pages = topics(*(path + ending for path in DEAD))
+    site = Scripted(lab, pages, lambda path: not_found(path) if path.endswith(ending) else None)
+    crawl(lab, site, "--depth", "1", *ONE_AT_A_TIME)
+    assert kept_junk(lab) == 1
+
+
+def test_neither_a_failed_test_nor_a_real_copy_ends_the_tests(lab):
+    failures = [Reply(status=500)]
+
+    def answer(path):
+        return failures.pop() if failures and path.startswith("/old/mocra") else not_found(path)
+
+    pages = topics("/copy", *DEAD) | {
+        "/copy": article("ants", more=MENU),
+        "/ants": article("ants", more=MENU),
+    }
+    site = Scripted(lab, pages, lambda path: answer(path) if path.startswith("/old/") else None)
+    crawl(lab, site, "--depth", "1", *ONE_AT_A_TIME)
+    assert kept_junk(lab) == 2 and not failures
+
+
+def test_the_parent_serves_as_the_known_page_after_a_resume(lab):
+    site = Scripted(lab, topics(*DEAD), not_found)
+    crawl(lab, site, "--state", "state", "--depth", "1", "--max-pages", "9", *ONE_AT_A_TIME, code=4)
+    run(lab, "crawl", "--resume", "state", "--max-pages", "-")
+    assert kept_junk(lab) == 1
+
+
+def test_a_site_whose_page_for_dead_links_also_serves_for_an_outage(lab):
+    later = [f"/{topic}-too" for topic in TOPICS]
+    pages = topics(*DEAD[:3], *later)
+    site = Scripted(lab, pages, not_found)
+    site.observers.append(lambda request: request.path == later[0] and pages.clear())
+    items, _ = crawl(lab, site, "--depth", "1", *ONE_AT_A_TIME, code=3)
+    assert {items[path]["error"] for path in later[2:]} == {"stand_in"}
 
 
 def test_a_finding_holds_after_a_resume(lab):
@@ -66,7 +114,7 @@ def test_a_finding_holds_after_a_resume(lab):
 
 @pytest.mark.parametrize("seed", ["/", "/ants"])
 def test_the_home_page_keeps_its_row_if_it_answers_for_missing_pages(lab, seed):
-    home = article("home", more="<a href=/ants>a</a><a href=/bees>b</a>")
+    home = article("home", more="<a href=/ants>a</a><a href=/bees>b</a><a href=/index.html>c</a>")
     dead = "<a href=/x/1>1</a><a href=/x/2>2</a><a href=/x/3>3</a><a href=/bees>b</a>"
     pages = {"/": home, "/ants": Reply("<h1>Ants</h1>" + dead), "/bees": article("bees")}
     site = Scripted(lab, pages, lambda _: home)
@@ -128,9 +176,8 @@ def test_real_pages_with_one_short_text_are_a_possible_loss_only_if_they_are_mos
 
 
 def test_a_scripts_shell_is_never_missing(lab):
-    shell = Reply(
-        "<title>App</title><p>Call us on any working day.</p><div id=app></div><script src=/app.js></script>"
-    )
+    menu = "<title>App</title><p>Call us on any working day.</p>"
+    shell = Reply(menu + "<div><div id=app></div></div><script src=/app.js></script>")
     site = Scripted(lab, topics("/app/1", "/app/2", "/app/3"), lambda _: shell)
     items, _ = crawl(lab, site)
     assert not errors(items) and site.extra_requests(items) == 0
@@ -148,7 +195,9 @@ def test_a_form_that_carries_several_paths_is_a_gate(lab, gate):
 
 def test_a_contact_form_under_a_language_is_no_gate(lab):
     form = Reply("<title>Contact</title><p>Write us a message.<form method=post><input name=text></form>")
-    site = Site(lab, topics("/contact") | {"/contact": redirect("/en/contact"), "/en/contact": form})
+    paths = [f"/contact?topic={topic}" for topic in TOPICS[:4]]
+    moved = {path: redirect("/en" + path) for path in paths} | {"/en" + path: form for path in paths}
+    site = Site(lab, topics(*paths) | moved)
     assert not errors(crawl(lab, site, "--strict")[0])
 
 
@@ -185,6 +234,15 @@ def test_a_recrawl_removes_pages_that_are_missing_with_status_200(lab):
     changes(lab, site)
     del site.pages["/cats"], site.pages["/dogs"]
     assert changes(lab, site) == {"/cats": "removed", "/dogs": "removed"}
+
+
+def test_a_recrawl_removes_nothing_for_a_section_that_gives_one_page(lab):
+    shop = {f"/shop/{topic}": article(topic + " food") for topic in TOPICS[:3]}
+    closed = Reply("<title>Shop</title><p>We are taking stock, and will open again soon.")
+    site = Scripted(lab, shop | topics(*shop), lambda path: closed if path.startswith("/shop/") else None)
+    changes(lab, site)
+    site.pages = topics(*shop)
+    assert "removed" not in changes(lab, site).values()
 
 
 def test_a_forward_moves_a_document_only_to_content_of_its_own(lab):

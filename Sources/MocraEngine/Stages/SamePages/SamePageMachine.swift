@@ -11,6 +11,8 @@ struct SamePageMachine: Sendable {
         /// The site refuses us, or is down.
         case standIn
         case gate
+        /// Any URL of its folder gives it, but none elsewhere. A recrawl removes nothing for that.
+        case throughoutFolder
     }
 
     /// What is known of every page, without a pass over its body.
@@ -31,6 +33,8 @@ struct SamePageMachine: Sendable {
     struct Member: Sendable {
         var ended: EndedPage
         var shortcuts: Shortcut
+        /// False if only its outline is known to match.
+        var isCompared: Bool = true
     }
 
     struct Group: Sendable {
@@ -40,6 +44,8 @@ struct SamePageMachine: Sendable {
         /// Whether its numbers change with each request, and so do not count.
         var ignoresNumbers: Bool = false
         var count: Int = 0
+        /// The rounds of tests that the site has not answered. It is not stored.
+        var unansweredRounds: Int = 0
         /// The first few.
         var members: [Member] = []
         /// The URLs at which the page may be real although it is `missing` elsewhere.
@@ -62,34 +68,41 @@ struct SamePageMachine: Sendable {
             /// The group's page.
             case same
             case content
-            /// An error, a redirect or a known stand-in.
+            case missing
+            /// No response, a 429 or a server error.
+            case unanswered
+            /// A refusal, a redirect or a known stand-in.
             case other
         }
 
-        /// Nil where no request was made, or none was answered.
+        /// Nil if no response has arrived.
         var impossibleURL: Answer?
+        /// Nil if no page is known to have had other content.
         var knownPage: Answer?
-        var hasKnownPage: Bool = false
 
         var finding: Finding {
-            if knownPage == .same { return .standIn }
-            guard impossibleURL == .same else { return .real }
-            if knownPage == .content { return .missing }
-            return hasKnownPage ? .real : .everywhere
+            switch (impossibleURL, knownPage) {
+            case (_, .same): .standIn
+            case (nil, _), (.unanswered, _), (.same, .unanswered): .untested
+            case (.same, .content): .missing
+            case (.same, nil): .everywhere
+            default: .real
+            }
         }
     }
 
     static let groupsMax: Int = 8
     private static let membersMax: Int = 3
+    private static let freeRequests: Int = 2
     /// The groups that have only one page, which is stored in case a shortcut has spoiled it.
     private static let singlesMax: Int = 2
 
     /// The latest is last.
     private(set) var groups: [Group] = []
-    /// The rounds of tests that have found real pages: of notices, and of other pages.
-    private var vainRounds: (notices: Int, others: Int) = (0, 0)
-    /// Whether an impossible URL has got an error status, which need not be asked for again.
-    var reportsMissing: Bool = false
+    /// The requests of the tests that have found nothing: for notices, and for other pages.
+    private var vainRequests: (notices: Int, others: Int) = (0, 0)
+    /// The latest kinds of impossible URL that have got an error status, and need not be asked for again.
+    var reporting: [UInt64] = []
     /// Whether its row is out of date.
     var isChanged: Bool = false
 
@@ -113,8 +126,9 @@ struct SamePageMachine: Sendable {
         isChanged = true
     }
 
-    mutating func testedInVain(_ group: Group) {
-        if group.likeness.isNotice { vainRounds.notices += 1 } else { vainRounds.others += 1 }
+    mutating func testedInVain(_ group: Group, requests: Int) {
+        let count: Int = max(1, requests)
+        if group.likeness.isNotice { vainRequests.notices += count } else { vainRequests.others += count }
         isChanged = true
     }
 
@@ -129,13 +143,14 @@ struct SamePageMachine: Sendable {
         groups.last { $0.outline.resembles(outline) && $0.has(likeness) }
     }
 
-    /// Each round of tests in vain makes the next one wait for four times as many pages.
+    /// After the first few requests in vain, each one makes the next test wait for four times as many pages.
     func isDue(_ group: Group) -> Bool {
-        group.count >= 2 << min(2 * vainRounds(before: group), 40)
+        let excess: Int = vainRequests(before: group) - Self.freeRequests
+        return group.count >= (excess < 0 ? 2 : 8 << min(2 * excess, 40))
     }
 
-    func vainRounds(before group: Group) -> Int {
-        group.likeness.isNotice ? vainRounds.notices : vainRounds.others
+    func vainRequests(before group: Group) -> Int {
+        group.likeness.isNotice ? vainRequests.notices : vainRequests.others
     }
 }
 
@@ -147,8 +162,8 @@ extension SamePageMachine.Finding {
 extension SamePageMachine {
     init(_ bytes: RawSpan, _ modules: [CompiledModule]) throws(RowError) {
         var reader = RowReader(bytes)
-        vainRounds = (try reader.count(), try reader.count())
-        reportsMissing = try reader.byte() != 0
+        vainRequests = (try reader.count(), try reader.count())
+        for _ in 0..<(try reader.count()) { reporting.append(try reader.sortable64()) }
         for _ in 0..<(try reader.count()) {
             let outline = Outline(title: try reader.sortable64(), bytes: try reader.count())
             var group = Group(outline: outline, likeness: try PageLikeness(&reader))
@@ -156,9 +171,9 @@ extension SamePageMachine {
             group.ignoresNumbers = try reader.byte() != 0
             group.count = try reader.count()
             for _ in 0..<(try reader.count()) {
-                let shortcuts = Shortcut(rawValue: try reader.byte())
+                let (shortcuts, isCompared) = (Shortcut(rawValue: try reader.byte()), try reader.byte() != 0)
                 guard let ended = try EndedPage(&reader, modules) else { continue }
-                group.members.append(Member(ended: ended, shortcuts: shortcuts))
+                group.members.append(Member(ended: ended, shortcuts: shortcuts, isCompared: isCompared))
             }
             for _ in 0..<(try reader.count()) { group.owners.append(try reader.text()) }
             groups.append(group)
@@ -167,9 +182,10 @@ extension SamePageMachine {
 
     func encoded(_ modules: [CompiledModule]) -> [UInt8] {
         var writer = RowWriter()
-        writer.number(vainRounds.notices)
-        writer.number(vainRounds.others)
-        writer.byte(reportsMissing ? 1 : 0)
+        writer.number(vainRequests.notices)
+        writer.number(vainRequests.others)
+        writer.number(reporting.count)
+        for kind in reporting { writer.sortable(kind) }
         writer.number(groups.count)
         for group in groups {
             writer.sortable(group.outline.title)
@@ -181,6 +197,7 @@ extension SamePageMachine {
             writer.number(group.members.count)
             for member in group.members {
                 writer.byte(member.shortcuts.rawValue)
+                writer.byte(member.isCompared ? 1 : 0)
                 member.ended.write(to: &writer, modules)
             }
             writer.number(group.owners.count)

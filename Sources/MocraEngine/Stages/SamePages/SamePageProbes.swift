@@ -3,53 +3,82 @@ import MocraFastPath
 /// The few requests that show why several URLs give one page.
 struct SamePageProbes {
     typealias Group = SamePageMachine.Group
-    private typealias Answer = SamePageMachine.Evidence.Answer
+    typealias Answer = SamePageMachine.Evidence.Answer
 
     static let bodyBytesMax: Int = 512 << 10
+    /// Where the common frameworks put what their scripts build.
+    private static let mountPoints = HTMLSelector(
+        literal: "main, [role=main], #root, #app, #__next, #__nuxt, app-root")
 
     let attempt: Attempt
     let context: FeatureContext
+    private(set) var requestCount: Int = 0
 
-    /// Returns the group with its finding, which stays `untested` if the run ends first.
+    init(_ attempt: Attempt, _ context: FeatureContext) {
+        self.attempt = attempt
+        self.context = context
+    }
+
+    /// Gives the group its finding, which stays `untested` if the site has not answered.
     ///
     /// - Parameters:
     ///   - known: A page of the host that had other content.
-    ///   - reportsMissing: Whether an impossible URL is known to get an error status.
-    func run(_ group: Group, _ likeness: PageLikeness, known: PendingRequest?, reportsMissing: inout Bool)
-        async -> Group
-    {
-        var group: Group = group
-        group.finding = .real
-        if likeness.relation(to: group.likeness) == .apartFromNumbers {
-            guard let again = await attempt.probe(attempt.entry.payload, bytesMax: Self.bodyBytesMax),
-                likeness.hasSupportNumbers(unlike: group.likeness, again: PageLikeness(again))
-            else {
+    ///   - reporting: The kinds of impossible URL that are known to get an error status.
+    mutating func run(
+        _ group: inout Group, _ likeness: PageLikeness, known: PendingRequest?, reporting: inout [UInt64]
+    ) async {
+        if likeness.relation(to: group.likeness) == .apartFromNumbers, !group.ignoresNumbers {
+            guard let again = await fetch(attempt.entry.payload), again.isSuccess else { return }
+            group.ignoresNumbers = likeness.hasSupportNumbers(
+                unlike: group.likeness, again: PageLikeness(again))
+            guard group.ignoresNumbers else {
                 // They differ in real figures.
                 group.likeness.isNotice = false
-                return await unlessStopped(group)
+                group.finding = .real
+                return
             }
-            group.ignoresNumbers = true
         }
-        var evidence = SamePageMachine.Evidence(hasKnownPage: known != nil)
         let folder: Substring = Self.folder(of: attempt.url)
-        if !reportsMissing, let page = page(at: folder + impossibleName),
-            let response = await attempt.probe(page, bytesMax: Self.bodyBytesMax)
-        {
+        let kind: UInt64 = (folder + Self.ending(of: attempt.url)).stableHash
+        var evidence = SamePageMachine.Evidence(impossibleURL: reporting.contains(kind) ? .missing : nil)
+        if evidence.impossibleURL == nil, let response = await fetchImpossible(in: folder) {
             evidence.impossibleURL = answer(response, group)
-            reportsMissing = response.status == 404 || response.status == 410
+            if evidence.impossibleURL == .missing { reporting = reporting.suffix(7) + [kind] }
             let canonical: WebURL? = response.links(rel: "canonical").first?.url
             group.owners = [String(folder)] + (canonical.map { [String($0.requestTarget)] } ?? [])
         }
-        // One request after the impossible URL shows both that the site is down, and that it is not.
-        if let known, let response = await attempt.probe(known, bytesMax: Self.bodyBytesMax) {
-            evidence.knownPage = answer(response, group)
+        // A site that reports missing URLs, and sends its whole layout, is neither down nor refusing us.
+        if evidence.impossibleURL != .missing || group.likeness.isNotice {
+            evidence.knownPage = await askAgain(known, group)
         }
         group.finding = evidence.finding
-        return await unlessStopped(group)
+        guard group.finding == .missing, folder != "/", context.modules[attempt.module].changes != nil else {
+            return
+        }
+        // A removal needs more: one section may be closed, or ignore the last part of its URLs.
+        guard let response = await fetchImpossible(in: "/"), answer(response, group) == .same else {
+            group.finding = .throughoutFolder
+            return
+        }
+    }
+
+    /// What a page that had other content gives now. Without a known one, the candidate's parent or the root
+    /// page serves. Nil if no such page is found.
+    mutating func askAgain(_ known: PendingRequest?, _ group: Group) async -> Answer? {
+        let parent: WebURL? = attempt.page.parent.flatMap { $0.origin == attempt.url.origin ? $0 : nil }
+        guard let page = known ?? page(at: parent.map { String($0.requestTarget) } ?? "/"),
+            let response = await fetch(page)
+        else { return known == nil ? nil : .unanswered }
+        let answer: Answer = answer(response, group)
+        guard known == nil, answer != .content else { return answer }
+        // The parent had other content, unless this very page has the link that it had.
+        let path: Substring = (attempt.page.redirectChain.first ?? attempt.url).path
+        let isLinked: Bool = response.scan.links.contains { $0.url.path == path }
+        return answer == .same && parent != nil && !isLinked ? .same : nil
     }
 
     /// Whether the form at the end of a redirect is also shown for a path that cannot exist.
-    func findsGate(_ likeness: PageLikeness) async -> Bool {
+    mutating func findsGate(_ likeness: PageLikeness) async -> Bool {
         guard let source = attempt.page.redirectChain.first else { return false }
         let (real, impossible) = (String(source.path), String(Self.folder(of: source)) + impossibleName)
         let target: String = String(attempt.url.requestTarget).replacing(real, with: impossible)
@@ -58,7 +87,7 @@ struct SamePageProbes {
             let other = try? WebURL(impossible, base: source)
         else { return false }
         page.redirectChain = [other]
-        guard let response = await attempt.probe(page, bytesMax: Self.bodyBytesMax) else { return false }
+        guard let response = await fetch(page) else { return false }
         return response.isSuccess && PageLikeness(response).relation(to: likeness) == .same
     }
 
@@ -78,10 +107,14 @@ struct SamePageProbes {
     /// Whether scripts would fill the page, so that its URLs may well have different content.
     static func isShell(_ response: borrowing Response) -> Bool {
         guard response.rendering == nil, response.contains(ignoringCase: "<script") else { return false }
-        if let stub = StubPage(response), stub.isBlank || stub.mentionsJavaScript { return true }
-        return response.document.css("body > div[id], main, [role=main]").contains {
-            $0.css("img, iframe").isEmpty && $0.text.count <= "Loading...".count
+        let stub: StubPage? = StubPage(response)
+        if let stub, stub.isBlank || stub.mentionsJavaScript { return true }
+        func isEmpty(_ element: HTMLNode) -> Bool {
+            element.css("img, iframe").isEmpty && element.text.count <= "Loading...".count
         }
+        // Full pages have such elements too, for their dialogs.
+        return response.document.css(mountPoints).contains(where: isEmpty)
+            || stub != nil && response.document.css("div[id]").contains(where: isEmpty)
     }
 
     /// It is the same for each request of a run to a host, and says who has asked.
@@ -92,6 +125,24 @@ struct SamePageProbes {
     private static func folder(of url: WebURL) -> Substring {
         let path: Substring = url.path
         return path.dropLast().lastIndex(of: "/").map { path[...$0] } ?? "/"
+    }
+
+    /// The final slash or the extension, without which a URL may not reach the same application.
+    private static func ending(of url: WebURL) -> Substring {
+        let name: Substring = url.path.dropFirst(folder(of: url).count)
+        return name.hasSuffix("/") ? "/" : name.lastIndex(of: ".").map { name[$0...] } ?? ""
+    }
+
+    private mutating func fetchImpossible(in folder: Substring) async -> Response? {
+        guard let page = page(at: String(folder) + impossibleName + Self.ending(of: attempt.url)) else {
+            return nil
+        }
+        return await fetch(page)
+    }
+
+    private mutating func fetch(_ page: PendingRequest) async -> Response? {
+        requestCount += 1
+        return await attempt.probe(page, bytesMax: Self.bodyBytesMax)
     }
 
     private func page(at target: String) -> PendingRequest? {
@@ -105,17 +156,13 @@ struct SamePageProbes {
     }
 
     private func answer(_ response: borrowing Response, _ group: Group) -> Answer {
-        guard ResponseReading(response, .followsForwards).isContent else { return .other }
+        switch ResponseReading(response, .followsForwards) {
+        case .content: break
+        case .missing: return .missing
+        case .unsuccessful where response.status == 429 || response.status >= 500: return .unanswered
+        case .forward, .standIn, .withheld, .unsuccessful: return .other
+        }
         let relation: PageLikeness.Relation = PageLikeness(response).relation(to: group.likeness)
         return relation == .same || relation == .apartFromNumbers && group.ignoresNumbers ? .same : .content
-    }
-
-    /// A run that is stopping may have refused a request, which says nothing about the site.
-    private func unlessStopped(_ group: Group) async -> Group {
-        var group: Group = group
-        if group.finding == .real, await attempt.services.dismissesWaitingPages() {
-            group.finding = .untested
-        }
-        return group
     }
 }

@@ -18,6 +18,10 @@ final class SamePageStage: ResponseStage, VerdictStage {
         var before: Page?
         /// Its pages that `RuleCount.Kind.samePage` has not counted.
         var otherPages: Int = 0
+        /// Its latest pages in a row that were missing.
+        var missingRun: Int = 0
+        /// Its pages that were stored in case a shortcut has spoiled them.
+        var keptCount: Int = 0
 
         init(_ machine: SamePageMachine) { self.machine = machine }
 
@@ -32,6 +36,12 @@ final class SamePageStage: ResponseStage, VerdictStage {
         let likeness: PageLikeness
         let mayBeGate: Bool
     }
+
+    /// A site that needs a cookie shows that on its first pages.
+    private static let keptMax: Int = 4
+    /// At this many missing pages in a row, and each time that they double, the site may have gone down.
+    private static let missingRunMin: Int = 4
+    private static let unansweredRoundsMax: Int = 2
 
     private let feature: SamePages
     private let modules: [CompiledModule]
@@ -64,6 +74,8 @@ final class SamePageStage: ResponseStage, VerdictStage {
         // A stop must not forget a page that a shortcut may have spoiled.
         let isKept: Bool =
             !shortcuts.isEmpty && response.bodyBytes <= Sightings.copyBytesMax && feature.context.store != nil
+            && host.keptCount < Self.keptMax
+        if isKept { host.keptCount += 1 }
         let mayBeGate: Bool = SamePageProbes.mayBeGate(response)
         if isSecond || isKept || mayBeGate || host.machine.watches(outline) {
             let candidate = Candidate(
@@ -105,17 +117,18 @@ final class SamePageStage: ResponseStage, VerdictStage {
     /// Whether two pages stand for different things. A folder and its index file are expected to be equal,
     /// and so are a path with and without a query, and all redirects to one URL that is no gate.
     private static func differ(_ one: Member, _ other: Member, _ page: Candidate) -> Bool {
-        func place(_ url: WebURL) -> Substring {
-            let name: Substring = url.path.split(separator: "/", omittingEmptySubsequences: false).last ?? ""
-            let isIndex: Bool = name.isEmpty || name.hasPrefix("index.")
-            return isIndex ? url.path.dropLast(name.count + 1) : url.path
+        if page.mayBeGate {
+            return one.ended.page.redirectChain.first?.path != other.ended.page.redirectChain.first?.path
         }
         let (first, second) = (one.ended.url, other.ended.url)
-        if page.mayBeGate {
-            return one.ended.page.redirectChain.first != other.ended.page.redirectChain.first
-        }
-        return place(first) != place(second)
+        return place(of: first) != place(of: second)
             || first.query != nil && second.query != nil && first.query != second.query
+    }
+
+    /// The path without a final slash or index file.
+    private static func place(of url: WebURL) -> Substring {
+        let name: Substring = url.path.split(separator: "/", omittingEmptySubsequences: false).last ?? ""
+        return name.isEmpty || name.hasPrefix("index.") ? url.path.dropLast(name.count + 1) : url.path
     }
 
     // MARK: Tests
@@ -124,7 +137,7 @@ final class SamePageStage: ResponseStage, VerdictStage {
         guard let page = candidates[attempt.id] else { preconditionFailure("a page waits without a group") }
         candidates[attempt.id] = nil
         let host: Host = page.host
-        if host.machine.group(of: page.likeness, page.outline)?.finding == .untested {
+        if needsTest(page) {
             // The receive buffers are too few to hold during the host's delay.
             response = Response(response.download.owned(), pending: attempt.page, replacing: response)
             while host.isTesting {
@@ -149,11 +162,33 @@ final class SamePageStage: ResponseStage, VerdictStage {
         return verdict
     }
 
-    private func test(_ page: Candidate, _ response: inout Response, _ attempt: Attempt) async -> Verdict? {
+    private func needsTest(_ page: Candidate) -> Bool {
         let host: Host = page.host
-        guard var group = host.machine.group(of: page.likeness, page.outline), group.finding == .untested
-        else { return nil }
-        let probes = SamePageProbes(attempt: attempt, context: feature.context)
+        switch host.machine.group(of: page.likeness, page.outline)?.finding {
+        case .untested: return true
+        case .everywhere: return host.page(unlike: page.outline) != nil
+        case .missing:
+            host.missingRun += 1
+            return host.isTesting
+                || host.missingRun >= Self.missingRunMin && host.missingRun.nonzeroBitCount == 1
+        default: return false
+        }
+    }
+
+    private func test(_ page: Candidate, _ response: inout Response, _ attempt: Attempt) async -> Verdict? {
+        let (host, known) = (page.host, page.host.page(unlike: page.outline))
+        guard var group = host.machine.group(of: page.likeness, page.outline) else { return nil }
+        var probes = SamePageProbes(attempt, feature.context)
+        // One page may serve both for dead links and for outages.
+        if group.finding == .missing, host.missingRun >= Self.missingRunMin,
+            host.missingRun.nonzeroBitCount == 1,
+            await probes.askAgain(known, group) == .same
+        {
+            group.finding = .standIn
+            host.machine.put(group)
+        }
+        if group.finding == .everywhere, known != nil { group.finding = .untested }
+        guard group.finding == .untested else { return nil }
         let member = Member(ended: EndedPage(attempt), shortcuts: attempt.notes[.shortcutsTaken] ?? [])
         let isShell: Bool = SamePageProbes.isShell(response)
         group.count += 1
@@ -171,20 +206,29 @@ final class SamePageStage: ResponseStage, VerdictStage {
             group.finding = .gate
         } else if page.mayBeGate {
             let isAlone: Bool = host.latest == nil && attempt.host.update { $0.waitingCount == 0 }
-            if !isAlone, host.machine.vainRounds(before: group) == 0 {
+            if !isAlone, host.machine.vainRequests(before: group) == 0 {
                 if await probes.findsGate(page.likeness) {
                     group.finding = .gate
                 } else {
-                    host.machine.testedInVain(group)
+                    host.machine.testedInVain(group, requests: probes.requestCount)
                 }
             }
         } else if host.machine.isDue(group) {
-            var reportsMissing: Bool = host.machine.reportsMissing
-            group = await probes.run(
-                group, page.likeness, known: host.page(unlike: page.outline), reportsMissing: &reportsMissing)
-            guard group.finding != .untested else { return .putBack() }
-            host.machine.reportsMissing = reportsMissing
-            if group.finding == .real { host.machine.testedInVain(group) }
+            var reporting: [UInt64] = host.machine.reporting
+            await probes.run(&group, page.likeness, known: known, reporting: &reporting)
+            // A run that is stopping may have refused a request, which says nothing about the site.
+            if group.finding != .missing, group.finding != .standIn,
+                await attempt.services.dismissesWaitingPages()
+            {
+                return .putBack()
+            }
+            host.machine.reporting = reporting
+            if group.finding == .untested { group.unansweredRounds += 1 }
+            if group.finding == .real
+                || group.finding == .untested && group.unansweredRounds > Self.unansweredRoundsMax
+            {
+                host.machine.testedInVain(group, requests: probes.requestCount)
+            }
         }
         if group.finding == .untested {
             group.members.append(member)
@@ -201,19 +245,21 @@ final class SamePageStage: ResponseStage, VerdictStage {
     private func conclude(_ group: inout Group, _ page: Candidate, _ attempt: Attempt) {
         let members: [Member] = exchange(&group.members, with: [])
         switch group.finding {
-        case .untested, .real, .everywhere:
+        case .untested, .real, .everywhere, .throughoutFolder:
             guard group.likeness.isNotice else { return }
             let earlier: Int = group.count - 1
             page.host.otherPages = max(0, page.host.otherPages - earlier)
             count(same: earlier, on: page.host, attempt)
         case .missing, .standIn, .gate:
-            let pages: [EndedPage] = members.map(\.ended).filter { !isOwner($0.page, of: group) }
-            guard let first = pages.first else { return }
+            let others: [Member] = members.filter { !isOwner($0.ended.page, of: group) }
+            guard let first = others.first?.ended else { return }
+            let pages: [EndedPage] = others.filter(\.isCompared).map(\.ended)
             attempt.notes[.disprovedPages] = DisprovedPages(
                 pages: pages, areMissing: group.finding == .missing)
             let kind: String = group.finding == .missing ? "its page for missing URLs" : "a stand-in"
             let warning = CrawlWarning(
-                "same_result", subject: String(attempt.url.host), count: pages.count,
+                "same_result", subject: String(attempt.url.host),
+                count: group.count - 1 - members.count + others.count,
                 example: (first.page.redirectChain.first ?? first.url).href,
                 cause: "the site sent \(kind) for these, which showed only after they had been read",
                 remedy: "drop their rows, unless the example is that page's own URL")
@@ -231,8 +277,8 @@ final class SamePageStage: ResponseStage, VerdictStage {
             attempt.fail(&response, with: ResponseReading.softMissing)
         case .standIn: attempt.read(.standIn(.notice))
         case .gate where page.mayBeGate: attempt.read(.standIn(.gate))
-        case .everywhere, .real:
-            attempt.notes[flag: .isEverywhere] = group.finding == .everywhere
+        case .everywhere, .throughoutFolder, .real:
+            attempt.notes[flag: .isEverywhere] = group.finding != .real
             if group.likeness.isNotice { return count(same: 1, on: page.host, attempt) }
             fallthrough
         case .untested, .gate: accept(page.outline, on: page.host, attempt)
@@ -241,17 +287,20 @@ final class SamePageStage: ResponseStage, VerdictStage {
 
     /// Whether the page may be the real one, with which its site also answers for missing URLs.
     private func isOwner(_ page: PendingRequest, of group: Group) -> Bool {
-        guard group.finding == .missing || group.finding == .everywhere else { return false }
-        let target: Substring = page.request.url.requestTarget
-        let folder: String = target.hasSuffix("/") ? String(target) : target + "/"
-        return page.isStart && !modules[page.moduleIndex].has(.answersInputs)
-            || group.owners.contains { $0 == target } || group.owners.first?.hasPrefix(folder) == true
+        guard [.missing, .everywhere, .throughoutFolder].contains(group.finding) else { return false }
+        let url: WebURL = page.request.url
+        if page.isStart, !modules[page.moduleIndex].has(.answersInputs) { return true }
+        if group.owners.contains(where: { $0 == url.requestTarget }) { return true }
+        // A query may choose a variant of the home page, but a notice means that it has named no page.
+        return group.owners.first?.hasPrefix(Self.place(of: url) + "/") == true
+            && (url.query == nil || !group.likeness.isNotice)
     }
 
     private func accept(_ outline: SamePageMachine.Outline, on host: Host, _ attempt: Attempt) {
         if host.latest?.outline.resembles(outline) == false { swap(&host.before, &host.latest) }
         host.latest = (outline, attempt.entry.payload)
         host.otherPages += 1
+        host.missingRun = 0
         guard !host.machine.groups.isEmpty else { return }
         if host.machine.groups.contains(where: { $0.likeness.isNotice && $0.finding != .untested }) {
             count(same: 0, on: host, attempt)

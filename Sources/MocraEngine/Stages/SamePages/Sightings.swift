@@ -60,6 +60,7 @@ struct Sightings {
             }
             let unhashed: SamePageMachine.Member? = exchange(
                 &sighting.unhashed, with: own == nil ? earlier : nil)
+            sighting.unhashed?.isCompared = false
             sighting.member = member
             sighting.likeness = likeness
             // Matches count too: if they need no further hash, their group no longer asks for one.

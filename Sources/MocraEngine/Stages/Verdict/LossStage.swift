@@ -168,14 +168,24 @@ final class LossStage: Feature, VerdictStage {
     /// Whether the site has said that more lies behind the URL: it is a next page, or a listed sitemap.
     private func isPart(_ attempt: Attempt) -> Bool {
         let (page, codes) = (attempt.entry.payload, attempt.gaps.warnings.map(\.code))
-        guard !codes.contains("robots_unavailable"), attempt.record.error != .robots else { return false }
+        guard !codes.contains("robots_unavailable"),
+            ![.robots, .budget, .tooLarge].contains(attempt.record.error)
+        else { return false }
         // The lists that it would have replaced are fetched instead.
         if page.nodeIndex != 0, LinkNote(page.request)?.kind == .sitemap { return false }
-        if SiteSitemap.isListed(page.request) || codes.contains("pagination_failed") { return true }
+        if let level = SiteSitemap.level(ofListed: page.request) {
+            // An object store answers with 403 for a sitemap that robots.txt has outlived.
+            return level > 0 || attempt.record.status != 403
+        }
+        if codes.contains("pagination_failed") { return true }
         guard context.modules[attempt.module].has(.followsPageLinks), page.nodeIndex == 0,
             let parent = page.parent
         else { return attempt.notes[.standIn] != nil && page.request.has(.nextPage) }
-        return ListURL.isPage(page.redirectChain.first ?? attempt.url, ofListAt: parent)
+        let url: WebURL = page.redirectChain.first ?? attempt.url
+        guard ListURL.isPage(url, ofListAt: parent) else { return false }
+        // From a page without a number, `?p=17` more likely names a post.
+        return ListURL.isPage(parent, ofListAt: url)
+            || url.requestTarget.split { !$0.isNumber }.contains { $0 == "1" || $0 == "2" }
     }
 
     private static func site(of url: WebURL) -> Substring { url.registrableDomain ?? url.host }
