@@ -63,9 +63,11 @@ def test_versions_sources_and_forms_of_a_page_get_no_row(lab: Lab, flag: str) ->
     pages = {"/opinions": document("Opinions", form), "/de/cats": post("Katzen", "Katzen - Manual deutsch")}
     for name in "ants", "bees":
         pages[f"/{name}"] = post(name, f"{name} - Manual stable")
+    for name in "ants", "dogs":
+        pages[f"/south/{name}"] = post(name, f"{name} - Manual south")
     copies = {
         "/2.0/ants": post("ants", "Version 2", head="<link rel=canonical href=/ants>"),
-        "/de/ants": post("ants", "ants - Manual deutsch"),
+        "/de/ants": post("ants", "ants - Manual deutsch", head="<html lang=de>"),
         "/ants/opinion": post("ants", "ants - Manual stable", form),
         "/ants.txt": Reply("ants\n====\n\n*" + prose("ants").replace(" ", "\n", 9) + "*\n", "text/plain"),
     }
@@ -128,11 +130,40 @@ def test_a_copy_takes_the_place_of_a_page_that_goes(lab: Lab) -> None:
     assert {name for name in files if "ants" in name} == {"old/ants.md"}
 
 
+def test_a_copy_gets_a_row_once_its_text_leaves_the_kept_page(lab: Lab) -> None:
+    site = site_of(lab, {"/ants": post("ants"), "/old/ants": post("ants")})
+    assert set(crawl(lab, site, "--documents", "--changes")[0]) == {"/", "/ants"}
+    site.pages["/ants"] = post("wasps", "ants")
+    assert set(crawl(lab, site, "--documents", "--changes")[0]) == {"/ants", "/old/ants"}
+
+
+def test_posts_keep_their_rows_below_a_list_with_their_title(lab: Lab) -> None:
+    quotes = "".join(f'<p>{prose(n)}</p><p><a href="/news/{n}">Permalink</a>' for n in (1, 2))
+    pages = {"/news/": document("News", f"<h1>News</h1>{quotes}")}
+    posts = {
+        f"/news/{n}": document("News", f'<h1>News</h1><p>{prose(n)}</p><p><a href="/news/">Back</a>')
+        for n in (1, 2)
+    }
+    site = site_of(lab, pages, "News")
+    site.pages |= posts
+    assert set(crawl(lab, site, "--documents")[0]) == {"/", *pages, *posts}
+
+
+def test_a_short_variant_with_another_products_price_is_no_list(lab: Lab) -> None:
+    def offer(name: str, price: int, other: str) -> Reply:
+        maker = '<p>By <a href="/">Acme</a>'
+        return document(name, f'<h1>{name}</h1><p>Cotton{maker}<p>{price} EUR<p><a href="/">Size {other}</a>')
+
+    pages = {"/shirt": offer("Shirt", 19, "L"), "/coat": offer("Coat", 29, "S")}
+    pages["/shirt?size=L"] = offer("Shirt", 29, "S")
+    assert set(crawl(lab, site_of(lab, pages), "--documents")[0]) == {"/", *pages}
+
+
 def test_local_links_follow_the_files_of_the_folder(lab: Lab) -> None:
     targets = ["/bees#honey", "/moved", "/print/bees", "/a (b)", "/missing"]
     cited = "".join(f'<p>{prose(url, 9)} <a href="{url}">see</a> {prose(1, 9)}' for url in targets)
-    code = "<pre>[kept](SITE/bees)</pre>"
-    pages = {"/old/ants": post("ants", more=cited + code), "/bees": post("bees"), "/a%20(b)": post("pair")}
+    code = "<ol><li><pre>[kept](SITE/bees)</pre></ol>"
+    pages = {"/old/ants": post("ants", more=code + cited), "/bees": post("bees"), "/a%20(b)": post("pair")}
     site = site_of(lab, pages | {f"/{name}": post(name) for name in ("cats", "dogs", "eels")})
     site.pages |= {"/moved": redirect("/cats"), "/print/bees": post("bees")}
     site.pages["/old/ants"].body = str(site.pages["/old/ants"].body).replace("SITE", site.url)

@@ -45,6 +45,13 @@ def test_a_resumed_crawl_knows_what_it_knew(lab: Lab) -> None:
     assert sorted(paths) == sorted(plain_pages(site)) and sum(left_out(summary).values()) >= 20
 
 
+def test_limited_passes_leave_out_what_they_carry_over(lab: Lab) -> None:
+    site = shop(lab)
+    crawl(lab, site, "--documents", "--changes", "--max-pages=41", code=4)
+    crawl(lab, site, "--documents", "--changes", "--max-pages=400")
+    assert len(set(site.pages) - set(site.paths)) >= 20
+
+
 def test_an_unchanged_site_gives_no_changes_and_no_further_views(lab: Lab) -> None:
     site = shop(lab)
     crawl(lab, site, "--documents", "--changes")
@@ -67,8 +74,8 @@ def test_a_job_applies_the_same_rules(lab: Lab, shards: int) -> None:
 # The next three sites are designed against the rules: only views lead to their documents.
 
 
-@pytest.mark.parametrize("flag", ["--no-state", "--fresh"])
-def test_documents_at_recombined_urls_open_their_group(lab: Lab, flag: str) -> None:
+@pytest.mark.parametrize(("flag", "words"), [("--no-state", 60), ("--fresh", 60), ("--fresh", 2)])
+def test_documents_at_recombined_urls_open_their_group(lab: Lab, flag: str, words: int) -> None:
     """Each edition of each manual has the same table of contents, and chapters of its own."""
     manuals, editions = ["pump", "valve", "kiln", "loom"], ["old", "stable", "preview"]
     chapters = ["install", "use", "repair", "store"]
@@ -78,7 +85,7 @@ def test_documents_at_recombined_urls_open_their_group(lab: Lab, flag: str) -> N
         for edition in editions:
             own = {f"/{manual}/{edition}/{chapter}": chapter for chapter in chapters}
             pages[f"/{manual}/{edition}/"] = document("Contents", "Chapters", own)
-            pages |= {url: document("Manual", prose(url)) for url in own}
+            pages |= {url: document("Manual", f"<p>{prose(1)}<p>{prose(url, words)}") for url in own}
     items, summary = crawl(lab, Site(lab, pages), "--documents", flag)
     assert set(items) >= {path for path in pages if not path.endswith("/")} and not left_out(summary)
 

@@ -33,6 +33,7 @@ struct DocumentText: Sendable {
         var isPlain: Bool = false
         var title: PageTitle = PageTitle(nil)
         var heading: UInt64 = 0
+        var language: UInt64 = 0
         var fields: UInt64 = 0
         /// Of the links in a short text, without their return addresses.
         var links: UInt64 = 0
@@ -42,6 +43,8 @@ struct DocumentText: Sendable {
 
     /// Less text could be an application's shell or an error message, which different pages share.
     static let bytesMin: Int = 300
+    /// With this much text for each link, a text is prose and no list.
+    static let proseBytesMin: Int = 100
     private static let blocksMax: Int = 16_384
     private static let controlBytesMax: Int = 60
     private static let noteBytesMax: Int = 160
@@ -61,6 +64,13 @@ struct DocumentText: Sendable {
         byteCount >= Self.bytesMin
             || blocks.count > 1 && details?.standing.isTitled == true && details?.standing.parent != nil
     }
+
+    var isMostlyLinks: Bool {
+        details?.isPlain == false && byteCount < blocks.count(where: \.leads) * Self.proseBytesMin
+    }
+
+    /// Whether it is small enough for the caches of recent pages.
+    var isSmall: Bool { blocks.count + (details?.media.count ?? 0) <= 512 }
 
     /// Equal for pages with the same title, text, images and selected fields.
     var digest: UInt64 { blocks.reduce(facts) { ($0 ^ $1.hash).scrambled } }
@@ -205,7 +215,8 @@ struct DocumentText: Sendable {
         }
         var details = Details(
             isPlain: try reader.byte() != 0, title: try PageTitle(&reader), heading: try reader.sortable64(),
-            fields: try reader.sortable64(), links: try reader.sortable64())
+            language: try reader.sortable64(), fields: try reader.sortable64(), links: try reader.sortable64()
+        )
         for _ in 0..<(try reader.count()) { details.media.append(try reader.sortable64()) }
         details.standing = try PageStanding(&reader)
         self.details = details
@@ -224,7 +235,9 @@ struct DocumentText: Sendable {
         }
         writer.byte(details.isPlain ? 1 : 0)
         details.title.write(to: &writer)
-        for word in [details.heading, details.fields, details.links] { writer.sortable(word) }
+        for word in [details.heading, details.language, details.fields, details.links] {
+            writer.sortable(word)
+        }
         writer.number(details.media.count)
         for word in details.media { writer.sortable(word) }
         details.standing.write(to: &writer)

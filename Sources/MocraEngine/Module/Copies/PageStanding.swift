@@ -38,18 +38,28 @@ struct PageStanding: Sendable {
 struct PageTitle: Sendable {
     private static let separators: Set<Substring> = ["-", "|", "–", "—", "·", "::", "»"]
 
+    private static let versionNames: Set<Substring> = ["stable", "latest", "dev"]
+
     private(set) var whole: UInt64 = 0
-    /// Of all up to the first word of the last part, which is how a site's name begins. 0 without parts.
+    /// Of all up to the first word of the last part, which is how a site's name begins.
     private(set) var start: UInt64 = 0
-    /// Of the last part.
+    /// Of all but a version in the last part.
+    private(set) var unversioned: UInt64 = 0
+    /// Of the last part. 0 without parts.
     private(set) var ending: UInt64 = 0
 
     init(_ title: String?) {
         guard let title else { return }
         whole = title[...].stableHash
+        start = whole
+        unversioned = whole
         let parts: [String] = Self.parts(of: title)
         guard parts.count > 1, let last = parts.last else { return }
         start = (parts.dropLast().joined(separator: "\n") + "\n" + last.prefix { $0 != " " })[...].stableHash
+        let name: [Substring] = last.split(separator: " ").filter { word in
+            !Self.versionNames.contains(word) && !(word.contains(".") && word.last?.isNumber == true)
+        }
+        unversioned = start ^ name.joined(separator: " ")[...].stableHash
         ending = last[...].stableHash
     }
 
@@ -61,10 +71,11 @@ struct PageTitle: Sendable {
     init(_ reader: inout RowReader) throws(RowError) {
         whole = try reader.sortable64()
         start = try reader.sortable64()
+        unversioned = try reader.sortable64()
         ending = try reader.sortable64()
     }
 
     func write(to writer: inout RowWriter) {
-        for word in [whole, start, ending] { writer.sortable(word) }
+        for word in [whole, start, unversioned, ending] { writer.sortable(word) }
     }
 }

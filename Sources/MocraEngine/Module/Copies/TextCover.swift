@@ -7,8 +7,6 @@ struct TextCover {
 
     /// The places that are tried for one block of a list.
     private static let placesMax: Int = 64
-    /// A run with this much text for each link is prose.
-    private static let proseBytesMin: Int = 100
     /// The most blocks that one line of a source may become, as a table's row does.
     private static let cellsMax: Int = 16
 
@@ -33,21 +31,21 @@ struct TextCover {
     /// The length of the blocks that no source has.
     var newByteCount: Int {
         let lines: [Block] = text.details?.isPlain == true ? unrendered(by: sources) : text.blocks
-        return Self.length(of: lines.lazy.filter { places[$0.hash] == nil })
+        return Self.length(of: lines.lazy.filter { places[$0.hash] == nil && !$0.traits.contains(.count) })
     }
 
-    /// Whether the text is that of `original` with other controls, which other pages have too. New controls,
-    /// such as a form, may take the place of up to two thirds of it.
+    /// Whether the text is that of `original` with other controls, which other pages have too. A new form
+    /// may take the place of up to two thirds of it.
     func isView(of original: DocumentText) -> Bool {
         let known: Set<UInt64> = Set(original.blocks.map(\.hash))
         var rest: ArraySlice<Block> = original.blocks[...]
         var sharedBytes: Int = 0
-        var addsControl: Bool = false
+        var addsForm: Bool = false
         for block in text.blocks {
             if block.traits.contains(.control) {
                 let isTemplate: Bool = !block.traits.contains(.number) && places[block.hash] != nil
                 guard isTemplate || known.contains(block.hash) else { return false }
-                if !known.contains(block.hash) { addsControl = true }
+                if !known.contains(block.hash), !block.leads { addsForm = true }
                 continue
             }
             guard let index = rest.firstIndex(where: { $0.hash == block.hash }) else { return false }
@@ -55,13 +53,16 @@ struct TextCover {
             sharedBytes += Int(block.byteCount)
         }
         let prose: Int = Self.length(of: original.blocks.lazy.filter { !$0.traits.contains(.control) })
-        return sharedBytes >= Self.proseBytesMin && (addsControl ? 3 : 1) * sharedBytes >= prose
+        return sharedBytes >= DocumentText.proseBytesMin && (addsForm ? 3 : 1) * sharedBytes >= prose
             && Set(text.details?.media ?? []).isSubset(of: original.details?.media ?? [])
     }
 
     /// Whether the text is plain, and `original` is rendered from it.
     func isSource(of original: DocumentText) -> Bool {
-        guard original.details?.isPlain == false else { return false }
+        // A home page or a longer page only quotes it.
+        guard let details = original.details, !details.isPlain, details.standing.parent != nil,
+            2 * text.byteCount > original.byteCount
+        else { return false }
         let rest: [Block] = unrendered(by: [original])
         // Markup, such as a directive, stands in other sources too.
         return rest.allSatisfy { !$0.traits.contains(.number) && places[$0.hash] != nil }
@@ -74,6 +75,7 @@ struct TextCover {
         guard blocks.contains(where: \.leads) ? !sources.contains(where: isVariant(of:)) : isEmptyList,
             Set(text.details?.media ?? []).isSubset(of: sources.lazy.flatMap { $0.details?.media ?? [] })
         else { return false }
+        guard !blocks.indices.contains(where: isContradicted) else { return false }
         var start: Int = 0
         while start < blocks.count {
             if blocks[start].traits.contains(.count) {
@@ -87,6 +89,16 @@ struct TextCover {
             start += length
         }
         return true
+    }
+
+    /// Whether an entry begins here that the pages with its title have too, each once and with other details.
+    private func isContradicted(at index: Int) -> Bool {
+        guard text.blocks[index].leads else { return false }
+        let found = (places[text.blocks[index].hash] ?? []).filter {
+            sources[$0.source].details?.title.whole == text.details?.title.whole
+        }
+        return !found.isEmpty && Set(found.map(\.source)).count == found.count
+            && found.allSatisfy { run(from: index, at: $0) == 0 }
     }
 
     /// Whether it counts no entries, where a source with its title counts some.
@@ -120,7 +132,8 @@ struct TextCover {
     private func isQuoted(_ run: ArraySlice<Block>) -> Bool {
         // A menu for sorting may be longer than a list's only entry.
         let length: Int = Self.length(of: run.lazy.filter { !$0.traits.contains(.control) })
-        return 2 * length > text.byteCount && length >= Self.proseBytesMin * max(1, run.count(where: \.leads))
+        return 2 * length > text.byteCount
+            && length >= DocumentText.proseBytesMin * max(1, run.count(where: \.leads))
     }
 
     /// Whether it has the title and the links of `other`, but says something else about them.

@@ -48,7 +48,7 @@ enum LocalLinks {
         var result: [UInt8] = []
         var fenceLength: Int = 0
         for line in file.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false) {
-            let start = line.drop { " >-".utf8.contains($0) }
+            let start = line.drop { " >-.".utf8.contains($0) || ASCII.isDigit($0) }
             let ticks: Int = start.prefix { $0 == UInt8(ascii: "`") }.count
             if fenceLength > 0 {
                 if ticks >= fenceLength { fenceLength = 0 }

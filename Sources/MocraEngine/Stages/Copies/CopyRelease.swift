@@ -10,8 +10,7 @@ struct CopyRelease {
         /// Canonical pages precede those that name them, and documents the lists that quote them. Among
         /// lists, the plain and long ones have the entries of the filtered ones.
         init(_ page: HeldCopy, _ rules: CopyRules) {
-            let links: Int = page.text.details?.isPlain == false ? page.text.blocks.count(where: \.leads) : 0
-            let isList: Bool = page.text.byteCount < links * CopyRelease.entryBytesMax
+            let isList: Bool = page.text.isMostlyLinks
             let parameters: Int = page.url.queryPairs.count
             href = page.url.href
             numbers = [
@@ -29,7 +28,6 @@ struct CopyRelease {
 
     /// The held pages that are put in order at a time.
     static let orderedMax: Int = 1 << 16
-    private static let entryBytesMax: Int = 100
 
     private let rules: CopyRules
     /// The decisions that are not committed yet: the page's text if it keeps its item.

@@ -19,6 +19,7 @@ struct CopyRules: CopyJudge {
         case list
     }
 
+    private static let root: HTMLSelector = HTMLSelector(literal: "html")
     private static let heading: HTMLSelector = HTMLSelector(literal: "h1")
 
     let context: FeatureContext
@@ -57,7 +58,12 @@ struct CopyRules: CopyJudge {
         let count: Int = lessons.factCount
         if fate != .drop { index.claim(page, hasItem: fate == .write, &lessons) }
         index.remember(page, isStored: fate == .hold && lessons.factCount > count, &lessons)
-        if novelty != .little { index.claimEnding(of: page, &lessons) }
+        if !novelty.isMostlyKnown { index.claimEnding(of: page, &lessons) }
+        if !index.copies(of: page.url).isEmpty, let earlier = try kept.text(of: page.url),
+            !Set(earlier.blocks.map(\.hash)).isSubset(of: page.text.blocks.lazy.map(\.hash))
+        {
+            index.noteLostText(of: page.url, &lessons)
+        }
         output.notes[.novelty] = novelty
         output.notes[.lessons] = lessons
         return fate
@@ -70,6 +76,7 @@ struct CopyRules: CopyJudge {
         if !details.isPlain {
             let heading: String = response.document.css(Self.heading).nodes.first?.meteredText ?? ""
             details.heading = heading[...].stableHash
+            details.language = (response.document.css(Self.root).nodes.first?["lang"] ?? "")[...].stableHash
             names = [response.title ?? "", heading] + PageTitle.parts(of: response.title ?? "").prefix(4)
         }
         details.standing.link = link.fingerprint.low
@@ -83,14 +90,13 @@ struct CopyRules: CopyJudge {
 
     private func novelty(of page: HeldCopy, _ index: TextIndex) throws(StoreError) -> Novelty {
         guard let standing = page.text.details?.standing, !standing.isListed, !standing.isTitled else {
-            return .much
+            return .all
         }
         let sources: [TextIndex.Source] = try index.sources(of: page) { url throws(StoreError) in
             if let text = index.recentText(of: url) { return text }
             return try kept.text(of: url) ?? index.storedText(of: url)
         }
-        let count: Int = TextCover(of: page.text, by: sources.map(\.text)).newByteCount
-        return Novelty(newBytes: count, of: page.text.byteCount)
+        return Novelty(of: page.text, after: sources.map(\.text))
     }
 
     private func fate(
@@ -107,7 +113,7 @@ struct CopyRules: CopyJudge {
         }
         if hasTwin { return .hold }
         if earlier?.digest == page.text.digest { return .write }
-        return novelty == .little || index.admitWaiting(page.url, &lessons) ? .hold : .write
+        return novelty.isMostlyKnown || index.admitWaiting(page.url, &lessons) ? .hold : .write
     }
 
     // MARK: The rules
@@ -173,7 +179,7 @@ struct CopyRules: CopyJudge {
         return isSame ? page.canonical : nil
     }
 
-    /// Whether two pages differ only in their URLs, or also in how their titles name the site.
+    /// Whether two pages differ only in their URLs, or also in the version or language of the site's name.
     private func isTwin(_ page: HeldCopy, of source: TextIndex.Source, _ index: TextIndex) -> Bool {
         guard let own = page.text.details, let other = source.text.details,
             page.text.hasSameBlocks(as: source.text), page.text.hasSameExtras(as: source.text)
@@ -184,9 +190,11 @@ struct CopyRules: CopyJudge {
                 return false
             }
         }
-        return own.title.whole == other.title.whole
-            || own.title.start != 0 && own.title.start == other.title.start
-                && index.owner(.ending, own.title.ending, near: page.url) ?? page.url != page.url
+        guard own.title.whole != other.title.whole else { return true }
+        let isSameSite: Bool =
+            own.title.unversioned == other.title.unversioned
+            || own.title.start == other.title.start && own.language != other.language
+        return isSameSite && index.owner(.ending, own.title.ending, near: page.url) ?? page.url != page.url
     }
 }
 
@@ -196,23 +204,4 @@ extension DocumentText {
         guard let own = details, let theirs = other.details else { return false }
         return own.media == theirs.media && own.fields == theirs.fields
     }
-}
-
-/// How much of a page's text no earlier page had.
-enum Novelty: Sendable {
-    /// Under 30%.
-    case little
-    /// More, but so short that it may be a message such as "Nothing was found".
-    case brief
-    case much
-
-    init(newBytes: Int, of total: Int) {
-        let isLittle: Bool = newBytes == 0 || 10 * newBytes < 3 * total
-        self = isLittle ? .little : newBytes < DocumentText.bytesMin ? .brief : .much
-    }
-}
-
-extension Note<Novelty> {
-    /// Set under `frontier.documents`, for a page whose text was compared.
-    static let novelty: Note = Note()
 }

@@ -83,7 +83,7 @@ final class CopyStage: Feature, ResponseStage, VerdictStage, KeptPages {
             attempt.output.replaceItems(with: ItemBatch())
             context.marks.insert(Self.holdsMark)
         } else {
-            if text.blocks.count <= TextIndex.recentBlocksMax {
+            if text.isSmall {
                 recent.update(attempt.url.fingerprint.low, default: text) { $0 = text }
             }
             guard context.store != nil else { return verdict }

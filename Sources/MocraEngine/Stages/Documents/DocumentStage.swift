@@ -1,5 +1,10 @@
 import MocraFastPath
 
+extension RepeatedRequest {
+    /// The due time of a page that no pass has tried.
+    fileprivate static let untriedDueTime: Int64 = 1
+}
+
 /// Puts unlikely documents back when their turn comes, or leaves them out, and learns from the fetched pages.
 ///
 /// Isolation: the lane that owns it.
@@ -39,15 +44,19 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         PendingRequest
     > {
         let page: PendingRequest = entry.payload
-        guard entry.isJudged, order.isWatched[page.moduleIndex], page.nodeIndex == 0,
-            page.request.priority == 0
-        else { return .fetch(isWasteful: false) }
-        let note: LinkNote? = LinkNote(page.request)
-        guard !page.isRedirect else {
-            // It has only inherited any other note.
-            let own: LinkNote = note.flatMap { $0.kind == .returning ? $0 : nil } ?? LinkNote()
-            return sampledTurn(of: id, entry, own, isHostBusy: isHostBusy) ?? .fetch(isWasteful: false)
+        guard entry.isJudged, order.isWatched[page.moduleIndex], page.nodeIndex == 0 else {
+            return .fetch(isWasteful: false)
         }
+        let note: LinkNote? = LinkNote(page.request)
+        let due: Int64? = RepeatedRequest.dueTime(of: page)
+        // The history also queues the URLs that a limited pass has not got to.
+        let isLink: Bool = due == nil ? page.request.priority == 0 : due == RepeatedRequest.untriedDueTime
+        if settings.wantsDocuments, isLink || page.isRedirect {
+            // A redirect has only inherited any other note.
+            let own: LinkNote? = page.isRedirect && note?.kind != .returning ? nil : note
+            if let turn = exclusion(of: id, entry, own ?? LinkNote(), isHostBusy: isHostBusy) { return turn }
+        }
+        guard page.request.priority == 0, !page.isRedirect else { return .fetch(isWasteful: false) }
         if yieldsToShallowerLinks(entry, note) { return .later(page, priority: LinkNote.priorityMin) }
         guard let note else {
             guard entry.priority == 0, settings.ranksLinks, yields.isSuspect(entry.url, nil) else {
@@ -56,10 +65,7 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
             return .later(page, priority: LinkNote.Tier.suspect.priority)
         }
         // The history has queued the page, and the note is that of an earlier pass.
-        guard RepeatedRequest.dueTime(of: page) == nil else { return .fetch(isWasteful: false) }
-        if settings.wantsDocuments, let turn = exclusion(of: id, entry, note, isHostBusy: isHostBusy) {
-            return turn
-        }
+        guard due == nil else { return .fetch(isWasteful: false) }
         let isPutLast: Bool = note.tier.rawValue >= LinkNote.Tier.suspect.rawValue
         guard settings.reordersLinks, !isPutLast else { return .fetch(isWasteful: isPutLast) }
         if note.kind == .view || yields.isSuspect(entry.url, note) { return later(entry, note, .suspect) }

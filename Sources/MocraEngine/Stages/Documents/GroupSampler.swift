@@ -28,6 +28,7 @@ final class GroupSampler: ResponseStage {
         // A member's crawl has to see each login form that it is sent to.
         if isRedirect, context.credentials.areUsed(by: entry.payload.moduleIndex) { return nil }
         let state: LinkIndex.State = links.state(of: url)
+        let wasLeftOut: Bool = state.contains(.leftOut) && links.isRecentlyLeftOut(url)
         let groups: [SampledGroup?] = [
             state.contains(.recombined) && !isRedirect ? .recombined(url) : nil, .returning(entry),
             note.isAboutPage && !isRedirect ? .pattern(url, note) : nil,
@@ -42,7 +43,7 @@ final class GroupSampler: ResponseStage {
                     machine.linked(from: parent.fingerprint.low)
                 }
                 guard machine.isClosed, !isNamed, isRedirect || !note.isNamed else { return (false, nil) }
-                return (true, Self.tier(after: tier, wasLeftOut: state.contains(.leftOut), &machine))
+                return (true, Self.tier(after: tier, wasLeftOut: wasLeftOut, &machine))
             }
             guard isClosed else { continue }
             guard let next else { return nil }
@@ -101,15 +102,15 @@ final class GroupSampler: ResponseStage {
             links.mark(url, as: .taken, &lessons)
         }
         if case .filter(.filter) = verdict, note?.kind == .recombined || note?.kind == .returning {
-            links.mark(url, as: .leftOut, &lessons)
+            links.leaveOut(url, &lessons)
         }
         guard case .commit = verdict else { return }
         let hasItem: Bool = attempt.output.skips[.noindex] == nil
         let link: WebURL = attempt.page.redirectChain.first ?? url
         if links.state(of: link).contains(.recombined) {
             let isRead: Bool = attempt.decision == .parse && attempt.next == nil && hasItem
-            let novelty: Novelty = attempt.output.notes[.novelty] ?? (isRead ? .much : .little)
-            samples.count(attempt, for: .recombined(link)) { $0.fetched(novelty) }
+            let novelty: Novelty = attempt.output.notes[.novelty] ?? (isRead ? Novelty.all : Novelty.none)
+            samples.count(attempt, for: .recombined(link)) { $0.fetched(novelty.find) }
             links.mark(link, as: .taken, &lessons)
         }
         // The target of a redirect only inherits the note.

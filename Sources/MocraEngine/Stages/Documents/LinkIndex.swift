@@ -19,6 +19,9 @@ struct LinkIndex: Sendable {
     /// Replaces the text of a label's fact once a second URL has had the label.
     private static let shared: String = "shared"
 
+    private static let leftOutDays: Int64 = 7
+    private static var today: Int64 { WallClockInstant.now().milliseconds / 86_400_000 }
+
     let facts: SiteFacts
 
     /// Notes the text of a link. Returns whether no other URL had it before.
@@ -53,6 +56,21 @@ struct LinkIndex: Sendable {
         facts.update(Self.key(link: url.fingerprint.low, url.hostHash), &lessons) { fact in
             fact = SiteFacts.Fact(number: (fact?.number ?? 0) | state.rawValue)
         }
+    }
+
+    /// Also notes the day, as the text of the link's fact.
+    func leaveOut(_ url: WebURL, _ lessons: inout SiteFacts.Lessons) {
+        guard !isRecentlyLeftOut(url) else { return }
+        mark(url, as: .leftOut, &lessons)
+        facts.update(Self.key(link: url.fingerprint.low, url.hostHash), &lessons) {
+            $0?.text = String(Self.today)
+        }
+    }
+
+    /// False once the URL may be a sample again.
+    func isRecentlyLeftOut(_ url: WebURL) -> Bool {
+        let fact: SiteFacts.Fact? = facts[Self.key(link: url.fingerprint.low, url.hostHash)]
+        return fact.flatMap { Int64($0.text) }.map { Self.today - $0 < Self.leftOutDays } ?? false
     }
 
     /// Notes a link of `page`. Returns whether its URL is new.

@@ -101,7 +101,7 @@ final class LinkReader: OutputStage {
         _ output: inout NodeOutput, _ lessons: inout SiteFacts.Lessons
     ) {
         let (page, link): (WebURL, WebURL) = (response.url, response.redirectChain.first ?? response.url)
-        let hasText: Bool = output.skips[.noindex] == nil && output.notes[.novelty] != .little
+        let hasText: Bool = output.skips[.noindex] == nil && output.notes[.novelty]?.isMostlyKnown != true
         let isView: Bool = !hasText && response.parent != nil && !isNamedDocument(link)
         for url in urls {
             guard let label = labels[url.fingerprint.low] else { continue }
@@ -111,7 +111,11 @@ final class LinkReader: OutputStage {
                     !isView || label.isKept || label.isNext || url.isNextPage(of: page, label: label.text)
                 }, &lessons)
             // A sample that leads to something new speaks for its group.
-            if isNew, !hasText, label.isNamed, url.path != page.path { output.notes[.novelty] = .brief }
+            if isNew, !hasText, label.isNamed, url.path != page.path,
+                output.notes[.novelty]?.find != .document
+            {
+                output.notes[.novelty] = Novelty(isMostlyKnown: true, find: .little)
+            }
         }
     }
 

@@ -60,11 +60,11 @@ struct SamplingMachine: Sendable, Equatable {
         fetched(isRefusal: hash == text)
     }
 
-    mutating func fetched(_ novelty: Novelty) {
-        switch novelty {
-        case .little: audit.credit = max(0, audit.credit - 1)
-        case .brief: audit.credit += Self.creditPerFind
-        case .much: hasException = true
+    mutating func fetched(_ find: Novelty.Find) {
+        switch find {
+        case .nothing: audit.credit = max(0, audit.credit - 1)
+        case .little: audit.credit += Self.creditPerFind
+        case .document: hasException = true
         }
     }
 

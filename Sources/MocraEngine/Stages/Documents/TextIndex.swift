@@ -15,8 +15,6 @@ final class TextIndex: Sendable {
         let index: Mutex<TextIndex?> = Mutex(nil)
     }
 
-    /// Only the recent pages with at most this many blocks stay in memory.
-    static let recentBlocksMax: Int = 512
     private static let claimsMax: Int = 16
     /// These bound the work for one page.
     private static let lookupsMax: Int = 512
@@ -117,7 +115,7 @@ final class TextIndex: Sendable {
     // MARK: Pages without an item so far
 
     func remember(_ page: HeldCopy, isStored: Bool, _ lessons: inout SiteFacts.Lessons) {
-        if page.text.blocks.count <= Self.recentBlocksMax {
+        if page.text.isSmall {
             recent.update(page.url.fingerprint.low, default: page.text) { $0 = page.text }
         }
         guard isStored else { return }
@@ -147,17 +145,28 @@ final class TextIndex: Sendable {
 
     func add(copy: WebURL, of original: WebURL, _ lessons: inout SiteFacts.Lessons) {
         add(alias: copy, of: original, &lessons)
-        let key = SiteFacts.Key(.copies, original.fingerprint.low, host: original.hostHash)
-        facts.update(key, &lessons) { fact in
+        facts.update(Self.key(copiesOf: original), &lessons) { fact in
             let known: [Substring] = fact?.text.split(separator: " ") ?? []
             guard known.count < Self.copiesMax, !known.contains(copy.href[...]) else { return }
-            fact = SiteFacts.Fact(text: (known + [copy.href[...]]).joined(separator: " "))
+            fact = fact ?? SiteFacts.Fact()
+            fact?.text = (known + [copy.href[...]]).joined(separator: " ")
         }
     }
 
     func copies(of url: WebURL) -> [WebURL] {
-        let fact: SiteFacts.Fact? = facts[SiteFacts.Key(.copies, url.fingerprint.low, host: url.hostHash)]
-        return fact?.text.split(separator: " ").compactMap { try? WebURL(String($0)) } ?? []
+        facts[Self.key(copiesOf: url)]?.text.split(separator: " ").compactMap { try? WebURL(String($0)) }
+            ?? []
+    }
+
+    /// Notes that an edit in this run has removed text from a page with copies, which may still have it.
+    func noteLostText(of url: WebURL, _ lessons: inout SiteFacts.Lessons) {
+        facts.update(Self.key(copiesOf: url), &lessons) { [run = facts.rows?.run ?? 0] in $0?.number = run }
+    }
+
+    func hasLostText(_ url: WebURL) -> Bool { facts[Self.key(copiesOf: url)]?.number == facts.rows?.run }
+
+    private static func key(copiesOf url: WebURL) -> SiteFacts.Key {
+        SiteFacts.Key(.copies, url.fingerprint.low, host: url.hostHash)
     }
 
     /// Notes that a URL redirects to another, or is its copy.

@@ -63,14 +63,18 @@ extension HistorySweeper {
         try await visitCopies()
     }
 
-    /// Queues the copies of the pages that this pass has found gone, unless it has read them.
+    /// Queues the copies of the pages that have gone or lost text in this pass, unless it has read them.
     func queueSuccessors() async throws {
         guard let index = copyRules.index else { return }
         try await forEachHost { host in
             try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
                 var pages: [(page: PendingRequest, depth: Int)] = []
-                for (_, row) in rows where row.goneSince > 0 && row.itemCount > 0 || row.hasMoved(in: pass) {
-                    for url in (try? WebURL(row.url)).map(index.copies) ?? [] {
+                for (_, row) in rows
+                where row.itemCount > 0 && (row.goneSince > 0 || row.changedAt >= pass.stamp) {
+                    guard let original = try? WebURL(row.url),
+                        row.goneSince > 0 || !row.hasContent || index.hasLostText(original)
+                    else { continue }
+                    for url in index.copies(of: original) {
                         guard let copy = try pass.reader.page(pass.id(of: Request(url), step: 0)),
                             copy.readAt < pass.stamp,
                             let page = try RepeatedRequest.pending(for: copy, pass, module: module)
@@ -82,9 +86,4 @@ extension HistorySweeper {
             }
         }
     }
-}
-
-extension PageRow {
-    /// Whether it has begun to redirect in this pass.
-    fileprivate func hasMoved(in pass: HistoryPass) -> Bool { !hasContent && changedAt >= pass.stamp }
 }
