@@ -53,9 +53,26 @@ extension SelectedPage {
         let code = "heater.set_power(watts=1200)\nheater.wait_until(temperature=95)\nheater.switch_off()"
         let page = main(
             "<div><div><p>\(first)</p><pre>\(code)</pre><p>\(second) <a href=/w>Wiring</a></p></div>"
-                + "<div class=hidden>\(first)\n\n```\n\(code)\n```\n\n\(second) [Wiring](/w)</div></div>")
+                + "<div class=hidden>\(first)\n\n```py\n\(code)\n```\n\n\(second) [Wiring](/w)</div></div>")
         #expect(page.count(of: first) == 1)
         #expect(!page.has("\\`"))
+    }
+
+    @Test("a hidden variant with another number is kept", arguments: ["class=d-none", "class=hidden"])
+    func variant(hiding: String) {
+        let page = main(
+            "<div><div><p>Monthly, 12 EUR<p>\(first)<p>\(second)</div>"
+                + "<div \(hiding)><p>Monthly, 19 EUR<p>\(first)<p>\(second) It is 19.</div></div>")
+        #expect(page.has("Monthly, 12 EUR"))
+        #expect(page.has("Monthly, 19 EUR"))
+    }
+
+    @Test("a closed dialog that asks nothing is kept")
+    func biography() {
+        let page = main(
+            "<p>\(first)</p><p>\(second)</p><div class=modal><div class=modal-header>Kim Lee</div>"
+                + "<div class=modal-body><p>Kim has run the canteen since it opened.</p></div></div>")
+        #expect(page.has("Kim has run"))
     }
 
     @Test("the hidden whole of a shortened text is kept")

@@ -1,19 +1,17 @@
 // Drops chosen text that a reader does not see and does not need: closed dialogs, and hidden copies of the
 // content, such as a post's source for its editor.
+#include <errno.h>
+#include <stdlib.h>
+
 #include "select_choice.h"
 #include "select_runs.h"
+#include "select_text.h"
 
 // A larger dialog without a form may be all that a page shows of a biography or a product.
-enum { PROMPT_SIZE_MAX = 400 };
+enum { PROMPT_SIZE_MAX = 400, PROMPT_BLOCKS_MAX = 3 };
 
-// A source has some letters that its page lacks, such as the URLs of its links.
-enum { COPIED_PERCENT_MIN = 75, BLOCK_PERCENT_MIN = 50 };
-
-// One run may match by chance, so a text's end has several.
-enum { END_LETTERS = SELECT_RUN_LETTERS + 5 };
-
-// A run is in shown text other than code and tables, or in any.
-enum { RUN_IN_PROSE = 1, RUN_SHOWN = 2 };
+// Shorter texts are alike by chance. A post's tools may stand between it and its source.
+enum { COPY_SIZE_MIN = 13, GAP_BLOCKS_MAX = 3 };
 
 static void drop(select_choice *choice, const select_box *box) {
     for (uint32_t block = box->first_block; select_box_has(box, block); block++) {
@@ -44,10 +42,13 @@ static bool is_closed_dialog(const select_choice *choice, uint32_t index) {
         return false;
     uint32_t size = select_chosen_size(choice, box);
     if (size == 0 || size > choice->chosen_before[choice->outline->block_count] / 2) return false;
-    // The name alone is no evidence. A dialog begins with a question, or has parts named as title and body.
+    // The name alone is no evidence, since a dialog may hold a biography. A prompt asks something.
     bool has_parts = box->inner_hints & (MOCRA_HINT(TOP) | MOCRA_HINT(TITLE)) &&
                      box->inner_hints & (MOCRA_HINT(CONTENT) | MOCRA_HINT(PROSE));
-    if (!has_parts && choice->outline->blocks[box->first_block].text.last != '?') return false;
+    bool asks = has_parts && state->text_fields > 0;
+    for (uint32_t at = 0; at < (has_parts ? PROMPT_BLOCKS_MAX : 1) && at < box->totals.blocks; at++)
+        asks |= choice->outline->blocks[box->first_block + at].text.last == '?';
+    if (!asks) return false;
     return (box->totals.size <= PROMPT_SIZE_MAX || state->text_fields > 0) &&
            names_closed_dialog(span_of_value(choice->outline->tree, box->node, MOCRA_NAME_CLASS));
 }
@@ -82,7 +83,7 @@ static const select_box *next_hidden(const select_choice *choice, const select_b
     uint32_t end = previous == outline->boxes ? 0 : previous->first_block + previous->totals.blocks;
     for (uint32_t index = (uint32_t)(previous - outline->boxes) + 1; index < outline->box_count; index++) {
         const select_box *box = &outline->boxes[index];
-        if (select_chosen_size(choice, box) >= SELECT_RUN_LETTERS && box->first_block >= end &&
+        if (select_chosen_size(choice, box) >= COPY_SIZE_MIN && box->first_block >= end &&
             is_hidden(outline, box) && !select_is_heading(box->element) &&
             !select_box_has(box, choice->layout->headline) && !choice->states[index].is_disclosure &&
             select_strengths(choice->layout, index)[HINT_ACCORDION] ==
@@ -92,36 +93,89 @@ static const select_box *next_hidden(const select_choice *choice, const select_b
     return NULL;
 }
 
-// Marks the chosen blocks of a range, also across their borders.
-static void mark_shown(const select_choice *choice, const select_runs *runs, uint32_t start, uint32_t end) {
-    static const uint8_t marks[] = {RUN_IN_PROSE, RUN_SHOWN};
-    for (size_t at = 0; at < sizeof marks; at++) {
-        for (uint32_t first = start, block = start; block <= end; block++) {
-            if (block < end && choice->chosen[block] &&
-                (marks[at] == RUN_SHOWN || !choice->states[choice->outline->blocks[block].box].is_data))
-                continue;
-            mocra_select_mark_runs(runs, select_letters_of(runs, first, block - first), marks[at]);
-            first = block + 1;
-        }
+// The length of the Markdown syntax at a place that has letters or digits which a page does not show: the
+// target of a link, the language of code, or the number of an item. 0 for anything else.
+static size_t syntax_length(byte_span text, size_t at) {
+    enum { LENGTH_MAX = 512 };
+    byte_span rest = span_from(text, at);
+    size_t end = 0, length = rest.length < LENGTH_MAX ? rest.length : LENGTH_MAX;
+    if (span_starts(rest, "](") || span_starts(rest, "```")) {
+        while (end < length && rest.data[end] > ' ' && rest.data[end] != ')') end++;
+        return end;
     }
+    if (at > 0 && text.data[at - 1] != '\n') return 0;
+    while (end < length && rest.data[end] >= '0' && rest.data[end] <= '9') end++;
+    return span_starts(span_from(rest, end), ". ") ? end : 0;
 }
 
-static bool is_copy(const select_choice *choice, const select_runs *runs, const select_box *box) {
-    // Variants of code or of a table differ in little. A source has them as plain text.
-    uint8_t mark = choice->states[box - choice->outline->boxes].data_size > 0 ? RUN_IN_PROSE : RUN_SHOWN;
-    byte_span text = select_letters_of(runs, box->first_block, box->totals.blocks);
-    if (mocra_select_marked_percent(runs, text, mark) < COPIED_PERCENT_MIN) return false;
-    for (uint32_t block = box->first_block; select_box_has(box, block); block++) {
-        byte_span own = select_letters_of(runs, block, 1);
-        if (own.length >= SELECT_RUN_LETTERS &&
-            mocra_select_marked_percent(runs, own, mark) < BLOCK_PERCENT_MIN)
-            return false;
+// Writes the letters that a box of one text would show as Markdown, and returns them.
+static byte_span rendered_letters(const select_outline *outline, const select_box *box, uint8_t *out) {
+    const mocra_html_tree *tree = outline->tree;
+    size_t count = 0;
+    for (uint32_t node = box->node; node != 0; node = mocra_html_tree_next(tree, node, box->node)) {
+        if (outline->block_of[node] != box->first_block) continue;
+        byte_span text = span_of(tree, tree->nodes[node].content);
+        for (size_t start = 0, at = 0; at <= text.length; at++) {
+            size_t skipped = at < text.length ? syntax_length(text, at) : 1;
+            if (skipped == 0) continue;
+            count += mocra_select_copy_letters(text.data + start, at - start, out + count);
+            start = at + skipped;
+            at = start - 1;
+        }
     }
-    // A source is one text, and may end with a link.
-    if (box->totals.blocks == 1 && choice->outline->blocks[box->first_block].text.last == ')') return true;
-    // The whole of a shortened text is hidden too, but its end is not shown.
-    byte_span end = span_from(text, text.length > END_LETTERS ? text.length - END_LETTERS : 0);
-    return mocra_select_marked_percent(runs, end, mark) == 100;
+    return (byte_span){out, count};
+}
+
+// Whether the shown blocks from one on, in the direction of `step`, have exactly these letters.
+static bool spell(const select_choice *choice, const select_runs *runs, uint32_t block, int step,
+                  byte_span text) {
+    for (; text.length > 0; block += (uint32_t)step) {
+        if (!select_is_chosen(choice, block) ||
+            choice->states[choice->outline->blocks[block].box].is_concealed)
+            return false;
+        byte_span own = select_letters_of(runs, block, 1);
+        if (own.length > text.length) return false;
+        text.length -= own.length;
+        if (memcmp(own.data, step > 0 ? text.data : text.data + text.length, own.length) != 0) return false;
+        if (step > 0) text.data += own.length;
+    }
+    return true;
+}
+
+// A copy has every letter and digit of the text beside it, and no other. Beyond a heading, the same words
+// answer another question.
+static bool is_copy(const select_choice *choice, const select_runs *runs, const select_box *box,
+                    byte_span text) {
+    for (int step = -1; step <= 1 && text.length >= COPY_SIZE_MIN; step += 2) {
+        uint32_t block = step < 0 ? box->first_block - 1 : box->first_block + box->totals.blocks;
+        for (unsigned gap = 0; gap <= GAP_BLOCKS_MAX && block < choice->outline->block_count; gap++) {
+            if (spell(choice, runs, block, step, text)) return true;
+            if (select_is_title(choice, block) || choice->outline->blocks[block].text.size >= COPY_SIZE_MIN)
+                break;
+            block += (uint32_t)step;
+        }
+    }
+    return false;
+}
+
+static size_t text_bytes(const select_outline *outline, const select_box *box) {
+    size_t bytes = 0;
+    for (uint32_t node = box->node; node != 0; node = mocra_html_tree_next(outline->tree, node, box->node))
+        bytes += span_of(outline->tree, outline->tree->nodes[node].content).length;
+    return bytes;
+}
+
+// Returns 0 or -ENOMEM.
+static int drop_if_copy(select_choice *choice, const select_runs *runs, const select_box *box) {
+    bool is_found = is_copy(choice, runs, box, select_letters_of(runs, box->first_block, box->totals.blocks));
+    if (!is_found && box->totals.blocks == 1) {
+        uint8_t *letters = malloc(text_bytes(choice->outline, box) + 1);
+        if (letters == NULL) return -ENOMEM;
+        is_found = is_copy(choice, runs, box, rendered_letters(choice->outline, box, letters));
+        free(letters);
+    }
+    if (is_found) drop(choice, box);
+    return 0;
 }
 
 // The outline has counted the words that repeat earlier ones, whether the copy or the original came first.
@@ -143,16 +197,8 @@ int mocra_select_drop_unseen(select_choice *choice) {
     if (!may_have_copy(choice)) return 0;
     select_runs runs;
     int result = mocra_select_runs_init(&runs, outline, 0);
-    if (result == 0) {
-        uint32_t start = 0;
-        for (const select_box *box = outline->boxes; (box = next_hidden(choice, box)) != NULL;) {
-            mark_shown(choice, &runs, start, box->first_block);
-            start = box->first_block + box->totals.blocks;
-        }
-        mark_shown(choice, &runs, start, outline->block_count);
-        for (const select_box *box = outline->boxes; (box = next_hidden(choice, box)) != NULL;)
-            if (is_copy(choice, &runs, box)) drop(choice, box);
-    }
+    for (const select_box *box = outline->boxes; result == 0 && (box = next_hidden(choice, box)) != NULL;)
+        result = drop_if_copy(choice, &runs, box);
     mocra_select_runs_free(&runs);
     return result;
 }
