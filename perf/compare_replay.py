@@ -71,7 +71,8 @@ def peer_command(name: str, options: argparse.Namespace) -> list[str] | None:
 
 def write_archives(archive: Path, folder: Path) -> None:
     (folder / "all.warc.gz").symlink_to(archive.absolute())
-    (folder / "one.warc.gz").write_bytes(record("https://site.test/", b"<title>One</title><p>One page."))
+    page = b"<title>One</title><h1>One</h1><h2>Two</h2><div><pre>three</pre></div><p>One page."
+    (folder / "one.warc.gz").write_bytes(record("https://site.test/", page))
     for name in ("all", "one"):
         with gzip.open(folder / f"{name}.warc.gz") as source, (folder / f"{name}.warc").open("wb") as plain:
             shutil.copyfileobj(source, plain)
