@@ -624,6 +624,25 @@ for target in package.targets {
     }
 }
 
+// SwiftPM compiles a module again only if one that it names has changed. The engine's layers re-export each
+// other, so a new layout of a type further down would leave stale code. Each names all that it reaches.
+let layers: [String: [String]] = Dictionary(
+    uniqueKeysWithValues: package.targets.map { target in
+        let names: [String] = target.dependencies.compactMap {
+            if case .byNameItem(let name, nil) = $0, name.hasPrefix("Mocra") { name } else { nil }
+        }
+        return (target.name, names)
+    })
+for target in package.targets {
+    let named: [String] = layers[target.name] ?? []
+    var (reached, pending): (Set<String>, [String]) = ([], named)
+    while let name = pending.popLast() {
+        if reached.insert(name).inserted { pending += layers[name] ?? [] }
+    }
+    guard reached.contains("MocraSupport") else { continue }
+    target.dependencies += reached.subtracting(named).sorted().map { .byName(name: $0) }
+}
+
 // An instrumented build takes minutes: scripts/sanitize leaves out of it what it does not test. A build of
 // the tests compiles every target, so one with the trait Portable alone must leave out the fast path.
 if let names = Context.environment["MOCRA_LEAVE_OUT"] {

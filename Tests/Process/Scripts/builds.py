@@ -1,5 +1,6 @@
 """The build scripts do no work twice, and use idle cores. Shell scripts stand in for the toolchain."""
 
+import json
 import os
 import subprocess
 from pathlib import Path
@@ -33,6 +34,15 @@ def compile_module(run, tmp_path):
         return result.stdout.splitlines()
 
     return compile_module
+
+
+@pytest.mark.variants
+def test_a_layer_is_compiled_again_after_a_change_in_any_layer_below(tmp_path):
+    command = ["swift", "package", "--scratch-path", tmp_path, "dump-package"]
+    package = json.loads(subprocess.run(command, cwd=SCRIPTS.parent, capture_output=True, check=True).stdout)
+    [core] = [target for target in package["targets"] if target["name"] == "MocraCore"]
+    named = {each["byName"][0] for each in core["dependencies"] if "byName" in each}
+    assert {"MocraConfiguration", "MocraExtraction", "MocraHTTP"} <= named
 
 
 def test_every_build_has_the_same_environment(run, tmp_path):
