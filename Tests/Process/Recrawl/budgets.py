@@ -179,7 +179,7 @@ def test_documents_revisit_only_the_lists_that_led_to_them(lab):
     assert "/view" in site.paths
 
 
-@pytest.mark.slow
+@pytest.mark.variants
 def test_a_later_pass_goes_no_deeper_into_a_trap(lab):
     class Filters(Site):
         def respond(self, request):
