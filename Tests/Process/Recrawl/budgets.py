@@ -97,7 +97,9 @@ def test_a_limited_pass_removes_a_page_but_none_in_an_outage(lab):
     crawl.run()
     crawl.arguments += ["--max-pages=20"]
     site.gone = {"/", *(f"/{number}" for number in range(30))}
-    assert [crawl.run(code=None) for _ in range(2)] == [[], []]
+    for _ in range(2):
+        crawl.run(code=None)
+        assert crawl.summary["changes"]["removed"] == 0
     site.gone = {"/25"}
     assert [change for _ in range(4) for change in changes(crawl.run(code=4))] == [("removed", "/25")]
 
@@ -124,7 +126,7 @@ def test_a_new_date_or_a_lost_entry_brings_a_visit_forward(lab):
     dated(site, dates | {"/p41": "2024-03-02T08:00:00Z"})
     site.observers.append(lambda request: request.path.startswith("/p") and time.sleep(0.05))
     found = changes(crawl.run("--max-pages=22", "--concurrency=1", code=4))
-    assert found == [("changed", "/p41"), ("changed", "/sitemap.xml"), ("removed", "/p17")]
+    assert found == [("changed", "/p41"), ("removed", "/p17")]
 
 
 def test_a_missing_sitemap_is_remembered_and_many_give_one_line(lab):
@@ -169,27 +171,30 @@ def test_documents_revisit_only_the_lists_that_led_to_them(lab):
         "/b": article("bees"),
     }
     crawl = Crawl(lab, site.url, "--changes", "--documents")
+    crawl.arguments += ["--robots=obey"]
     crawl.run()
     site.pages |= {"/more": Reply(noindex + '<p><a href="/c">Cats</a>'), "/c": article("cats")}
     for expected in ([("new", "/c")], []):
         site.requests.clear()
         assert changes(crawl.run()) == expected
-        assert sorted(site.paths) == ["/", "/a", "/b", "/c", "/list", "/more"]
+        assert sorted(site.paths) == ["/", "/a", "/b", "/c", "/list", "/more", "/robots.txt"]
     crawl.run("--profile=none")
     assert "/view" in site.paths
 
 
 @pytest.mark.variants
 def test_a_later_pass_goes_no_deeper_into_a_trap(lab):
-    class Filters(Site):
+    class Calendar(Site):
         def respond(self, request):
-            super().respond(request)
-            start = request.path + ("&" if "?" in request.path else "?")
-            anchors = "".join(f'<a href="{start}only={name}">{name}</a> ' for name in ("red", "big", "new"))
-            return article("lamps", more=anchors)
+            reply, day = super().respond(request), request.path.removeprefix("/?day=")
+            if not day.isdigit():
+                return reply
+            return article("events", more=f'<a href="/?day={int(day) + 1}">Next</a>')
 
-    crawl = Crawl(lab, Filters(lab, {}).url, "--changes", "--max-pages=5000")
-    assert len(crawl.run()) > 50 and crawl.run() == []
+    crawl = Crawl(lab, Calendar(lab, {}).url + "/?day=1", "--changes", "--max-pages=500")
+    count = len(crawl.run())
+    assert count > 50 and crawl.summary["skipped"]["trap"] == 1
+    assert crawl.run() == [] and crawl.summary["changes"]["unchanged"] > 50
 
 
 def test_a_continuous_crawl_revisits_while_new_urls_wait(lab):

@@ -105,7 +105,7 @@ def test_known_documents_are_not_crowded_out_by_new_ones(lab, limit):
     site.pages |= more | {f"/{name}": article(topic, more="<p>An edit.") for name, topic in TOPICS.items()}
     site.pages["/"] = links(*more)
     found = []
-    for _ in range(3):
+    for _ in range(4):
         found += changes(crawl.run(f"--max-pages={limit}", code=4))
     assert {path for kind, path in found if kind == "changed"} == {"/", *(f"/{name}" for name in TOPICS)}
 

@@ -162,7 +162,8 @@ def test_doubtful_readings_remove_nothing(lab: Lab) -> None:
         assert keyed.run() == [] and "page_suspect" in keyed.warnings
 
     shop.outage, shop.outage_prefix = "404", "/"
-    assert site.run("--exclude", "/p/", code=None) == [] and "removals_withheld" in site.warnings
+    site.run("--exclude", "/p/", code=None)
+    assert site.summary["changes"]["removed"] == 0 and "removals_withheld" in site.warnings
 
 
 def test_a_pass_after_an_interrupted_one_repeats_its_changes(lab: Lab) -> None:

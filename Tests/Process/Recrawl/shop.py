@@ -44,6 +44,8 @@ class Shop:
 
     def content(self, path: str) -> str | None:
         kind, _, number = path[1:].partition("/")
+        if not number.isdigit():
+            return None
         if kind == "p" and int(number) in self.prices:
             text = "It is made of oak, and comes with a manual, spare parts and a long warranty. " * 4
             return f"<h1>Product {number}</h1><p>{text}</p><p>It costs <b>{self.prices[int(number)]}</b>.</p>"

@@ -75,7 +75,7 @@ struct PageFiler {
     /// Takes its domain's present weight. Each run counts the votes anew, so a higher one only fades.
     mutating func weigh(_ weight: Double?) {
         let earlier = stored == nil ? 0 : site.rates.weight * (site.stamp == pass.stamp ? 1 : 0.8)
-        site.rates.weight = weight.map { max($0, earlier) } ?? 1
+        site.rates.weight = weight.map { max($0, earlier) } ?? site.rates.weight
         guard site.stamp != pass.stamp else { return }
         site.stamp = pass.stamp
         site.sampled = 0
