@@ -139,6 +139,18 @@ struct ScheduleTests {
         #expect(queue.count == 0)
     }
 
+    @Test func `a host that is behind gets few pages at a time`() {
+        var queue = RevisitQueueMachine(machine, share: 0.5)
+        for number in UInt64(0)..<1_000 { _ = queue.add(entry(number), at: 0) }
+        var inFrontier: [ScheduleEntry] = []
+        for _ in 0..<100 {
+            inFrontier += queue.release(all: false, at: 0)
+            queue.remove(inFrontier.removeFirst().id, wasFetched: true)
+            queue.ended(host: 1, isOther: false, queued: inFrontier.count, at: 0)
+        }
+        #expect(inFrontier.count <= 2)
+    }
+
     @Test func `lists cost both shares, and known pages get what new ones leave`() {
         var budget = BudgetMachine(pagesMax: 100, bytesMax: nil, isShard: false, share: 0.5, roundsUp: false)
         for _ in 0..<20 { budget.started(.list) }

@@ -18,7 +18,7 @@ class Wiki(Site):
     """Its clock is years behind. Only the page `Index` links to the articles."""
 
     def __init__(self, lab):
-        super().__init__(lab, {"/notes.txt": Reply("Notes", "text/plain")})
+        super().__init__(lab, {"/notes.txt": Reply("Oil the hinges first.", "text/plain")})
         self.now, self.log, self.texts, self.api = 1_500_000_000, [], {}, None
         self.times, self.revisions, self.users = [], {}, {}
         self.edit("Main_Page", '<a href="/wiki/Index">Index</a>')

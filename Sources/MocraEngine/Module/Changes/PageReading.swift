@@ -44,6 +44,8 @@ struct PageReading: Sendable {
     /// The hash of the text, if that is short enough to be a notice.
     private(set) var noticeDigest: UInt64?
     var problem: Problem?
+    /// Whether its main region is mostly a list of links.
+    private(set) var isIndex: Bool = false
     /// A hash of everything that it was computed from. Nil if it cannot stand in for a later reading.
     private(set) var source: URLFingerprint?
     /// Whether it comes from the history.
@@ -139,6 +141,8 @@ struct PageReading: Sendable {
         if case .start = extent { return 0 }
         let strict = textDigest &+ Self.referencesDigest(of: visible, rules)
         guard !document.isXML else { return strict }
+        let linkCount = visible.blocks.count { $0.hasLink && $0.isControl }
+        isIndex = linkCount >= 10 && 4 * linkCount >= 3 * visible.blocks.count
         var own = visible
         if visible.hasNavigation {
             let rest = VisibleText(of: document, .mainLessNavigation, ignoring: rules.selectors)
@@ -236,6 +240,7 @@ extension PageReading {
         sketch = TextSketch(bits: try reader.sortable64())
         if try reader.byte() != 0 { strictDigest = try reader.sortable64() }
         if try reader.byte() != 0 { noticeDigest = try reader.sortable64() }
+        if !reader.isAtEnd { isIndex = try reader.byte() != 0 }
     }
 
     func write(to writer: inout RowWriter) {
@@ -244,6 +249,7 @@ extension PageReading {
             writer.byte(word == nil ? 0 : 1)
             if let word { writer.sortable(word) }
         }
+        if isIndex { writer.byte(1) }
     }
 }
 

@@ -5,6 +5,8 @@ import MocraFastPath
 /// A pass that skips pages does not see their links. So it also queues the pages without an item that still
 /// need a visit: failed and changed ones, and the lists that led to documents.
 struct KnownDocuments {
+    /// Above the priorities of links and of a sitemap's entries.
+    private static let priority: Int = 100
     /// Bounds the memory. A full pass gets to the other lists.
     private static let listsMax: Int = 200_000
 
@@ -55,7 +57,7 @@ struct KnownDocuments {
                 // The run queues its seeds itself.
                 known.page.parent != known.page.request.url
             else { continue }
-            known.page.request.priority = RevisitFeeder.priority
+            known.page.request.priority = Self.priority
             pages.append(known)
         }
         // A list on another host may have been skipped already.

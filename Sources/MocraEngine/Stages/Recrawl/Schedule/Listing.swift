@@ -95,7 +95,8 @@ struct Listing: Sendable {
         let (pass, rows) = (filer.pass, filer.rows)
         rows.put(pass.keys.row(.listing, id), encoded: bytes)
         if !dated.isEmpty { filer.site.hasDates = true }
-        let isDoubtful = 2 * dated.count > count && filer.site.rates.trueDates < 3
+        let rates = filer.site.rates
+        let isDoubtful = 2 * dated.count > count && rates.trueDates < 3 + 4 * rates.falseDates
         var dueCount = isDoubtful ? Self.probeCount : Int.max
         for (hash, date) in dated {
             let listed = HistoryKeys.ID(host: id.host, hash: hash)

@@ -23,13 +23,17 @@ struct PageFiler {
 
     /// Gives a page the slot that its rate calls for.
     ///
-    /// - Parameter time: Its last visit. Nil keeps that of its slot.
-    mutating func file(_ page: inout PageRow, _ id: HistoryKeys.ID, after time: Int64? = nil)
+    /// - Parameters:
+    ///   - time: Its last visit. Nil keeps that of its slot.
+    ///   - reading: Nil for the stored one.
+    mutating func file(
+        _ page: inout PageRow, _ id: HistoryKeys.ID, after time: Int64? = nil, reading: PageReading? = nil
+    )
         throws(StoreError)
     {
         // A continuous crawl has no links that would lead to such a page again.
         guard pass.revisits == nil || !page.request.isEmpty else { return move(&page, id, to: nil) }
-        let role = try role(of: page, id)
+        let role = try role(of: page, id, reading)
         let intervalMs = pass.machine.intervalMs(page.revisit, site.rates, role)
         let last = time ?? page.slot.flatMap { $0.grade == ScheduleSlot.due ? nil : $0.time } ?? page.triedAt
         var slot = ScheduleSlot(intervalMs: intervalMs, after: last)
@@ -109,7 +113,9 @@ struct PageFiler {
         first <= driftMax * second && second <= driftMax * first
     }
 
-    private func role(of page: PageRow, _ id: HistoryKeys.ID) throws(StoreError) -> RevisitMachine.Role {
+    private func role(of page: PageRow, _ id: HistoryKeys.ID, _ reading: PageReading?) throws(StoreError)
+        -> RevisitMachine.Role
+    {
         var role = RevisitMachine.Role(isList: page.isList)
         role.isCovered = page.revisit.lastModified != 0 && !page.revisit.isAnnounced
         // The sitemaps reveal the new pages that a seed would.
@@ -118,8 +124,13 @@ struct PageFiler {
         }
         if page.itemCount == 0, page.goneSince != 0 {
             role.worth = 1 / 64
-        } else if page.itemCount == 0, pass.plan.hasBacklog {
-            role.worth = 1 / 16
+        } else if pass.revisits == nil, !page.isList, page.hasLinks,
+            pass.plan.hasBacklog || page.revisit.lastModified == 0 && site.hasDates && site.rates.announcesAll
+        {
+            // A list is worth the new pages that it reveals, and the queue or a sitemap has enough of them.
+            // The page's visit replaces a reading that cannot be read.
+            let reading: PageReading? = reading ?? (try? rows.row(pass.keys.row(.reading, id)))
+            if page.itemCount == 0 || reading?.isIndex == true { role.worth = 1 / 16 }
         }
         return role
     }

@@ -11,7 +11,7 @@ final class RecrawlTurn: TurnReview {
         case other(Turn<PendingRequest>)
     }
 
-    /// How long a limited pass remembers that a site has no sitemap.
+    /// How long a limited pass first remembers that a site has no sitemap.
     private static let missingSitemapMs: Int64 = 7 * RevisitMachine.dayMs
     /// Below the priority of every known page of a module.
     private static let lastPriority: Int = Int(Int32.min) + 1_024
@@ -115,7 +115,11 @@ final class RecrawlTurn: TurnReview {
         guard schedule.update({ $0.budget.lists }) < max(4, pass.plan.pages / 4) else { return false }
         let site = try pass.reader.site(host)
         guard page.isStart else {
-            if row.itemCount == 0, row.readAt != 0 { return pass.stamp - row.readAt >= Self.missingSitemapMs }
+            if row.itemCount == 0, row.readAt != 0 {
+                let missedMs =
+                    row.goneSince == 0 ? 0 : min(3 * (row.readAt - row.goneSince), HistoryPass.horizonMs)
+                return pass.stamp - row.readAt >= max(Self.missingSitemapMs, missedMs)
+            }
             // Without true dates it offers only new pages.
             return !pass.plan.hasBacklog || site.hasDates && site.rates.trustsDates
         }

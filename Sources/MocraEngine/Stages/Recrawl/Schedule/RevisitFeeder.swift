@@ -5,8 +5,6 @@ import MocraFastPath
 ///
 /// Errors: `StoreError`, or `CancellationError`.
 struct RevisitFeeder: Sendable {
-    /// Above the priorities of links and sitemaps. `RevisitQueueMachine` leaves those their turns.
-    static let priority: Int = 100
     private static let stepMs: Int = 10
     /// The most entries that one step reads.
     private static let stepCount: Int = 4_096
@@ -177,6 +175,9 @@ struct RevisitFeeder: Sendable {
         // A list may be queued already, as a seed or a sitemap, and then needs no second request.
         var batches: [Bool: [(entry: ScheduleEntry, request: (page: PendingRequest, depth: Int))]] = [:]
         var sources: [UInt64: RefreshedSources] = [:]
+        // Above those of links, whose turns `RevisitQueueMachine` keeps free. It falls with each second, or
+        // the frontier would let pages near a seed overtake the others for ever.
+        let priority = Int(3_700_000_000 - max(1_700_000_000, WallClockInstant.now().milliseconds / 1_000))
         for entry in entries {
             let row = try pass.reader.page(entry.id)
             guard let row, row.slot == entry.slot else {
@@ -193,7 +194,7 @@ struct RevisitFeeder: Sendable {
                 drop(entry, isUnusable: true)
                 continue
             }
-            request.page.request.priority = Self.priority
+            request.page.request.priority = priority
             if schedule.skippedSeeds[entry.id.hash.low] != nil { request.page.parent = nil }
             batches[pass.revisits == nil && !row.isList, default: []].append((entry, request))
         }

@@ -181,8 +181,14 @@ package struct RevisitMachine: Sendable {
         let quietShare = (max(0, state.visits - state.changes) + 0.5) / (state.visits + 0.5)
         // This approximates -ln(quietShare) to within 7 %, by the logarithmic mean of it and 1.
         let perVisit = 3 * (1 - quietShare) / (2 * quietShare.squareRoot() + (1 + quietShare) / 2)
-        let (prior, gapMs) = role.isList ? (0.5, assumedGapMs.list) : (Self.priorChanges, 1 / rate(of: site))
-        return (prior + perVisit * state.visits) / (state.observedMs + prior * gapMs)
+        let changes = perVisit * state.visits
+        guard !role.isList else { return (0.5 + changes) / (state.observedMs + 0.5 * assumedGapMs.list) }
+        // When visits are frequent, the assumed rate outweighs the site's for a long time. The page is still
+        // compared with what its site has shown.
+        let assumedMs = min(
+            assumedGapMs.page / 2, site.visits > 0 ? 25 * site.observedMs / site.visits : .infinity)
+        let expected = state.observedMs * (site.changes + 0.5) / (site.observedMs + assumedMs)
+        return rate(of: site) * (Self.priorChanges + changes) / (Self.priorChanges + expected)
     }
 
     private static func count(isTrue: Bool, _ site: inout Site) {

@@ -64,7 +64,8 @@ struct RevisitQueueMachine: Sendable {
         let (credit, window) = (hosts.values[index].credit, hosts.values[index].window)
         if isOther { hosts.values[index].credit = min(credit + ratio, 2 + ratio) }
         let isFree = queued <= hosts.values[index].released
-        hosts.values[index].window = isFree ? min(Self.windowMax, max(2, window + 1)) : 0
+        // A page that has been released cannot be overtaken, so the window grows only while the host runs dry.
+        hosts.values[index].window = isFree ? min(Self.windowMax, max(2, window + (queued == 0 ? 1 : 0))) : 0
         hosts.values[index].activeAt = now
         ready.insert(host)
     }

@@ -29,7 +29,8 @@ struct VisitFiler {
             page.revisit.failures = min(20, page.revisit.failures + 1)
         }
         // Among the pages of one pass, those near a seed go first.
-        try filer.file(&page, id, after: pass.revisits == nil ? now + Int64(min(255, visit.depth)) : now)
+        let time = pass.revisits == nil ? now + Int64(min(255, visit.depth)) : now
+        try filer.file(&page, id, after: time, reading: visit.reading)
         if pass.revisits == nil { try watchForRemoval(&page, &filer) }
         return true
     }
