@@ -114,6 +114,24 @@ def test_a_limited_pass_withholds_the_removal_of_most_pages(lab):
         assert crawl.run("--max-pages=20", code=None) == []
         warnings |= crawl.warnings
     assert "removals_withheld" in warnings
+    # A pass that sees few pages remembers the others.
+    assert [crawl.run("--max-pages=7", code=None) for _ in range(2)] == [[], []]
+    missing = {path for path in site.paths[30:] if path in site.gone}
+    removed = {path for _, path in changes(crawl.run("--max-pages=2", "--confirm-removals", code=4))}
+    assert missing <= removed <= site.gone
+
+
+def test_a_limited_pass_repeats_the_changes_of_a_killed_one(lab):
+    site = Tree(lab, 60)
+    crawl = Crawl(lab, site.url, "--changes", "--concurrency=1")
+    crawl.run()
+    site.edition = 1
+    process = crawl.start("--max-pages=20", "--delay=100")
+    wait_until("some changes", lambda: kinds(crawl.items)["changed"] >= 4)
+    process.kill()
+    process.communicate()
+    written = set(changes(crawl.items))
+    assert written <= set(changes(crawl.run("--max-pages=20", code=4)))
 
 
 def test_a_new_date_or_a_lost_entry_brings_a_visit_forward(lab):

@@ -387,7 +387,8 @@ def test_revisit_says_when_it_is_behind(lab: Lab) -> None:
     shop.prices[99] = 1
     wait_until("the new page", lambda: ("new", "/p/99") in changes(crawl.items))
     start = len(shop.log)
-    wait_until("a visit of each page", lambda: {shop.origin + path for path, *_ in shop.log[start:]} >= shop.pages())
+    paths = {url.removeprefix(shop.origin) for url in shop.pages()}
+    wait_until("a visit of each page", lambda: {path for path, *_ in shop.log[start:]} >= paths)
 
 
 def test_wrong_use(lab: Lab) -> None:

@@ -24,13 +24,9 @@ struct ConfirmedRemovals: Sendable {
         sweeper.recrawl.setWarnings(warnings.sorted, module: sweeper.module, of: .remove)
     }
 
-    /// Whether much of the host is missing, or of the pages that the pass has read in their ordinary turn.
+    /// Whether much of the host is missing, or of its pages that were read last.
     private func isMassRemoval(on host: UInt64, _ site: SiteRow) async throws -> Bool {
-        if site.stamp == pass.stamp, site.sampledGone >= 5,
-            RemovalMachine.isMass(site.sampledGone, of: site.sampled)
-        {
-            return true
-        }
+        if site.seemsBroken { return true }
         var count = 0
         try await pass.reader.forEachChunk(.missing, of: host, as: MissingRow.self) { rows in
             count += try rows.count { try pass.reader.page($0.id)?.itemCount ?? 0 > 0 }
@@ -43,15 +39,22 @@ struct ConfirmedRemovals: Sendable {
         _ warnings: inout WarningTable
     ) async throws {
         var machine = RemovalMachine(pass, at: pass.now, isComplete: false, confirms: pass.confirmsRemovals)
+        machine.acceptsEarlierReadings = true
         var items: [(id: HistoryKeys.ID, row: ItemRow)] = []
+        var waiting: [HistoryKeys.ID] = []
         var (emptied, finished): ([HistoryKeys.ID], [HistoryKeys.ID]) = ([], [])
         for (id, missing) in rows {
             let own = try self.items(of: id, count: missing.itemCount)
             if own.isEmpty { finished.append(id) }
             items += own.filter { $0.row.kind == .removed }
             guard let page = try pass.reader.page(id), page.itemCount > 0, page.goneSince != 0,
-                page.readAt == pass.stamp, missing.isConfirmed && isUp || pass.confirmsRemovals
+                missing.isConfirmed && isUp || pass.confirmsRemovals
             else { continue }
+            // Its removal was withheld, and it may have returned since.
+            guard page.readAt == pass.stamp || pass.confirmsRemovals else {
+                if !isWithheld { waiting.append(id) }
+                continue
+            }
             if isWithheld, let host = own.first?.row.host {
                 warnings.add(.removalsWithheld(1, host: host, example: page.url))
                 continue
@@ -63,6 +66,10 @@ struct ConfirmedRemovals: Sendable {
         if let name = items.first?.row.host {
             try await sweeper.edit(items, named: name, machine, removes: true)
             try await sweeper.edit(pages: emptied, named: name, machine) { _, _ in .empty }
+        }
+        if let url = try waiting.first.flatMap({ try pass.reader.page($0) }).flatMap({ try? WebURL($0.url) })
+        {
+            try await sweeper.edit(pages: waiting, named: String(url.host), machine) { _, _ in .expedite }
         }
         guard !finished.isEmpty else { return }
         try await sweeper.recrawl.commit(host: "", pass) { [pass, finished] rows in

@@ -146,6 +146,7 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
         }
         visit.isFetched =
             attempt.entry.starts > 0 && !pass.module.nodes[page.nodeIndex].traits.contains(.readsRobots)
+        visit.startedAt = attempt.startedAt
         visit.weight = context.weight(of: page.request.url)
         do throws(StoreError) {
             if case .commit = verdict, pass.plan.isScheduled, pass.isFed {

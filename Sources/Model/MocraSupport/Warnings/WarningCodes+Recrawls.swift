@@ -60,8 +60,8 @@ extension WarningCode {
             "removals_withheld", .possibleLoss,
             cause: "so many items disappeared at once that the site may be broken; none of them was"
                 + " removed",
-            remedy: "if they are really gone, crawl again with --confirm-removals (on a node: dispatch"
-                + " with meta.confirm_removals = \"true\")",
+            remedy: "if they are really gone, crawl again with --confirm-removals (for a job: add it to"
+                + " --attach NAME; for a node's module: dispatch with meta.confirm_removals = \"true\")",
             see: "guides/recrawls.md#mass-removals"),
         WarningCode(
             "revisits_behind", .note,

@@ -75,21 +75,32 @@ package struct FeatureStore: Sendable {
     /// Returns once the commits that nothing waits for are written.
     package func flush() async { _ = await durable.counts() }
 
-    /// Visits the queued URLs of a range of host keys, each host's in the order of their turns.
-    package func forEachQueued(onHosts hosts: ClosedRange<UInt64>, _ visit: (FrontierRow) throws -> Void)
-        throws
-    {
-        var failure: (any Error)?
-        try QueueReport(frontier: durable.frontier).scan(nil, hosts) { _, value throws(RowError) in
-            let row = try FrontierRow(value)
-            do { try visit(row) } catch { failure = error }
-            return failure == nil
-        }
-        if let failure { throw failure }
-        guard durable.frontier.seen.layout == .indexed else { return }
-        try SmallHosts.forEach(hosts, in: durable.frontier.store) { small in
-            for index in small.links.indices { try visit(try small.row(at: index)) }
-            return true
+    /// Visits the queued URLs a chunk at a time, each host's in the order of their turns. The queue must not
+    /// change meanwhile.
+    package func forEachQueued(_ visit: ([FrontierRow]) async throws -> Void) async throws {
+        let countMax = 4_096
+        var start: FrontierKey?
+        repeat {
+            var rows: [FrontierRow] = []
+            try QueueReport(frontier: durable.frontier).scan(nil, 0...UInt64.max, from: start.take()) {
+                key, value throws(RowError) in
+                if rows.count < countMax { rows.append(try FrontierRow(value)) } else { start = key }
+                return start == nil
+            }
+            try await visit(rows)
+        } while start != nil
+        var next: UInt64? = durable.frontier.seen.layout == .indexed ? 0 : nil
+        while let first = next.take() {
+            var rows: [FrontierRow] = []
+            try SmallHosts.forEach(first...UInt64.max, in: durable.frontier.store) { small in
+                if rows.count < countMax {
+                    rows += try small.links.indices.map { try small.row(at: $0) }
+                } else {
+                    next = small.key
+                }
+                return next == nil
+            }
+            try await visit(rows)
         }
     }
 }

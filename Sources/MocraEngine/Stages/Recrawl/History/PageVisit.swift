@@ -34,6 +34,7 @@ struct PageVisit: Sendable {
     var outcome: Outcome
     /// Whether it has used a turn of its host.
     var isFetched: Bool = false
+    var startedAt: LoopInstant = LoopInstant(nanoseconds: 0)
     /// That of its domain, if the run has weights.
     var weight: Double?
     /// Nil leaves the stored request as it is.

@@ -30,6 +30,8 @@ struct RemovalMachine: Sendable {
     let isComplete: Bool
     /// Whether a mass removal is emitted.
     let confirms: Bool
+    /// Whether a page counts as gone that only an earlier pass has read.
+    var acceptsEarlierReadings: Bool = false
     /// Whose pages this pass has skipped.
     var sources: RefreshedSources = RefreshedSources()
     /// Pages whose last attempt failed, in this pass.
@@ -143,7 +145,7 @@ struct RemovalMachine: Sendable {
     /// Whether a missing page counts as gone. In a continuous run an outage shows one page at a time, so the
     /// page must be missing both before and after its host has served another.
     private func isSurelyGone(_ page: PageRow) -> Bool {
-        guard isContinuous else { return page.readAt == pass.stamp }
+        guard isContinuous else { return page.readAt == pass.stamp || acceptsEarlierReadings }
         if confirms || lastContent == nil && gone == 1 { return page.readAt > page.goneSince }
         return page.witnessedAt != 0 && page.readAt > page.witnessedAt
     }

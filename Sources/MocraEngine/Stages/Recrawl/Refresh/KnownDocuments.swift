@@ -22,13 +22,23 @@ struct KnownDocuments {
         try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
             var due: [(id: HistoryKeys.ID, row: PageRow)] = []
             for (id, page) in rows {
-                let isPending = page.isFailing || page.triedAt == 0 || page.coverage != nil
+                let isPending = page.isFailing || page.triedAt == 0 || page.coverage != nil || isInMenu(page)
                 if page.itemCount > 0 || skipsPages && (isPending || page.isHeld) { due.append((id, page)) }
                 guard skipsPages, page.itemCount > 0 || page.isHeld else { continue }
                 due += try self.lists(leadingTo: page, &lists)
             }
             try await queue(due, sources)
         }
+    }
+
+    /// Whether a seed has a named link to a page without an item. Such a list may get new documents, although
+    /// another page was the first to link to its present ones.
+    private func isInMenu(_ page: PageRow) -> Bool {
+        // The page's visit reports a row that cannot be read.
+        guard page.itemCount == 0, page.hasContent, page.hasLinks, !page.url.contains("?"),
+            let row = try? RepeatedRequest.read(page.request, in: pass.reader.store)
+        else { return false }
+        return row.depth <= 1 && LinkNote(row.request)?.isNamed == true
     }
 
     /// The pages without an item on the way to a document, apart from those that are `known`.

@@ -39,18 +39,14 @@ struct CarriedQueue {
     /// Call it once the lanes have closed.
     mutating func takeQueue() async throws {
         var unwritten = 0
-        // A scan cannot wait for a write, so each takes a part of the hosts.
-        for part in UInt64(0)..<256 {
-            var urls: [FrontierRow] = []
-            var host: UInt64?
-            try store.forEachQueued(onHosts: part << 56...part << 56 | (1 << 56 - 1)) { row in
-                let own = KeyLayout.sharded.hostKey(of: row.request.url)
-                if own != host || urls.count == 256 { unwritten += try add(exchange(&urls, with: [])) }
-                host = own
-                urls.append(row)
+        try await store.forEachQueued { rows in
+            var rest = rows[...]
+            while let host = rest.first?.request.url.host {
+                let urls = rest.prefix { $0.request.url.host == host }
+                unwritten += try add(urls)
+                rest = rest.dropFirst(urls.count)
             }
-            unwritten += try add(urls)
-            guard unwritten >= BulkWriter.batchCount else { continue }
+            guard unwritten >= BulkWriter.batchCount else { return }
             unwritten = 0
             try await writer.flush()
         }
@@ -63,7 +59,7 @@ struct CarriedQueue {
     }
 
     /// Carries queued URLs of one host. Returns how many were new to the history.
-    private mutating func add(_ urls: [FrontierRow]) throws -> Int {
+    private mutating func add(_ urls: ArraySlice<FrontierRow>) throws -> Int {
         guard let first = urls.first?.request.url else { return 0 }
         var (writer, count) = (exchange(&self.writer, with: BulkWriter(pass, store)), 0)
         defer { self.writer = writer }

@@ -37,6 +37,12 @@ struct LinkChoice {
         guard pass.plan.hasBacklog || pass.plan.knowsLinksSince != .max,
             let page = try pass.reader.page(visit.id), page.readAt != 0
         else { return false }
-        return pass.plan.hasBacklog || page.readAt >= pass.plan.knowsLinksSince
+        guard pass.plan.hasBacklog else { return page.readAt >= pass.plan.knowsLinksSince }
+        // URLs get dropped or refused, and an interrupted pass carries none. So each page has a day of the
+        // month after which it offers all its links again.
+        let offset = Int64(visit.id.hash.low % UInt64(HistoryPass.horizonMs))
+        let isSameMonth =
+            (page.readAt + offset) / HistoryPass.horizonMs == (pass.stamp + offset) / HistoryPass.horizonMs
+        return isSameMonth && !pass.isUndelivered(page.readAt)
     }
 }

@@ -82,8 +82,7 @@ struct PageFiler {
         site.rates.weight = weight.map { max($0, earlier) } ?? site.rates.weight
         guard site.stamp != pass.stamp else { return }
         site.stamp = pass.stamp
-        site.sampled = 0
-        site.sampledGone = 0
+        site.missedAt = 0
     }
 
     mutating func save() throws(StoreError) {

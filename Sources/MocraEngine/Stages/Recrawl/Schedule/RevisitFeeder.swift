@@ -41,6 +41,7 @@ struct RevisitFeeder: Sendable {
     ///
     /// - Parameter isIdle: Whether the run has no work but that of its feeders.
     mutating func feedPass(isIdle: @Sendable () -> Bool) async throws {
+        try await upkeep.expediteUndelivered()
         try await upkeep.refile(pagesMax: min(1 << 18, max(8_192, 2 * pass.plan.pages)))
         // A shard may get no page of its own.
         while !isIdle(), !schedule.update({ $0.hasBegun || $0.holdsNewPages }) {

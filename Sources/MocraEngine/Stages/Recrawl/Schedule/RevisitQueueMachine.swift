@@ -64,7 +64,7 @@ struct RevisitQueueMachine: Sendable {
         let (credit, window) = (hosts.values[index].credit, hosts.values[index].window)
         if isOther { hosts.values[index].credit = min(credit + ratio, 2 + ratio) }
         let isFree = queued <= hosts.values[index].released
-        // A page that has been released cannot be overtaken, so the window grows only while the host runs dry.
+        // A released page cannot be overtaken, so the window grows only while the host runs dry.
         hosts.values[index].window = isFree ? min(Self.windowMax, max(2, window + (queued == 0 ? 1 : 0))) : 0
         hosts.values[index].activeAt = now
         ready.insert(host)

@@ -95,6 +95,8 @@ struct ScheduleRow: HistoryRow, Sendable {
     /// The last complete pass with `PassPlan.isFull`, and its scope.
     var fullPassAt: Int64 = 0
     var fullScope: UInt64 = 0
+    /// The pages whose items may not have been delivered before this time have been made due.
+    var expeditedUntil: Int64 = 0
     /// The pages of the pass before the latest.
     var earlierPages: Int = 0
     /// Where `ScheduleUpkeep.refile` continues.
@@ -126,7 +128,7 @@ struct ScheduleRow: HistoryRow, Sendable {
     init(_ reader: inout RowReader) throws(RowError) {
         (stamp, linksLostAt, fullPassAt) = (try reader.signed(), try reader.signed(), try reader.signed())
         (scope, fullScope) = (try reader.sortable64(), try reader.sortable64())
-        refiledHost = try reader.sortable64()
+        (refiledHost, expeditedUntil) = (try reader.sortable64(), try reader.signed())
         (number, earlierPages) = (try reader.count(), try reader.count())
         (refreshed, new, dropped) = (try reader.count(), try reader.count(), try reader.count())
         isScheduled = try reader.byte() != 0
@@ -140,6 +142,7 @@ struct ScheduleRow: HistoryRow, Sendable {
     func write(to writer: inout RowWriter) {
         for time in [stamp, linksLostAt, fullPassAt] { writer.signed(time) }
         for word in [scope, fullScope, refiledHost] { writer.sortable(word) }
+        writer.signed(expeditedUntil)
         for count in [number, earlierPages, refreshed, new, dropped] { writer.number(count) }
         for flag in [isScheduled, hasBacklog, hasKeptLinks] { writer.byte(flag ? 1 : 0) }
         let machine = revisit.map { RevisitMachine($0) }

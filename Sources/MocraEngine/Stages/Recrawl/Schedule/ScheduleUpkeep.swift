@@ -71,6 +71,42 @@ struct ScheduleUpkeep: Sendable {
         if page.slot != slot || page.revisit.meanGapMs != gapMs { filer.rows.put(key, page) }
     }
 
+    /// Makes the pages due whose items an interrupted pass or a restore may have kept from the sinks. They
+    /// were visited last, and would otherwise be the last to repeat them.
+    func expediteUndelivered() async throws {
+        let until = schedule.update { $0.row.expeditedUntil }
+        var edits = HostEdits(sweeper)
+        for times in pass.header.undelivered where times.upperBound >= until {
+            for grade in 1...ScheduleSlot.gradeMax {
+                var lower = pass.keys.schedule(at: ScheduleSlot(grade: grade, time: times.lowerBound).packed)
+                // A slot's time includes its page's depth.
+                let upper = pass.keys.schedule(
+                    at: ScheduleSlot(grade: grade, time: times.upperBound + 256).packed)
+                while case let rows = try pass.reader.chunk(from: lower, below: upper), let last = rows.last {
+                    for entry in rows.compactMap({ HistoryKeys.scheduled($0.key) }) {
+                        try await expediteIfUndelivered(entry.id, &edits)
+                    }
+                    lower = last.key + [0]
+                }
+            }
+        }
+        try await edits.commit()
+        schedule.update { [pass] in $0.row.expeditedUntil = pass.stamp }
+    }
+
+    private func expediteIfUndelivered(_ id: HistoryKeys.ID, _ edits: inout HostEdits) async throws {
+        try Task.checkCancellation()
+        guard let page = try pass.reader.page(id), pass.isUndelivered(page.sentAt),
+            let url = try? WebURL(page.url)
+        else { return }
+        try await edits.add(host: String(url.host), count: 1) { [pass] rows throws(StoreError) in
+            guard var page: PageRow = try rows.row(pass.keys.row(.page, id)), pass.isUndelivered(page.sentAt)
+            else { return }
+            try rows.filing(host: id.host, pass) { $0.expedite(&page, id, isStale: true) }
+            rows.put(pass.keys.row(.page, id), page)
+        }
+    }
+
     /// Takes the entries that the run could not use from the front of the schedule, where each later pass
     /// would read them again. A known page keeps its row, since the scope may widen again.
     func putOffUnusable() async throws {

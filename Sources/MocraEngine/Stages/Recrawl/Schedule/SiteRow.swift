@@ -16,16 +16,28 @@ struct SiteRow: HistoryRow, Sendable, Equatable {
     var servedAt: Int64 = 0
     /// The page that it has served last, unless that has failed since.
     var witness: URLFingerprint?
-    /// Whether a page has gone missing since.
+    /// Whether a page has gone missing since, and when by the clock if that was in the pass `stamp`.
     var awaitsWitness: Bool = false
-    /// The last pass that has visited it, and the items' pages that the pass has read in their ordinary turn.
+    var missedAt: Int64 = 0
+    /// The last pass that has visited it.
     var stamp: Int64 = 0
-    var sampled: Int = 0
-    var sampledGone: Int = 0
+    /// A bit for each of the last documents that were read in their ordinary turn, set if it was missing.
+    private var samples: UInt16 = 0
+    private var sampleCount: Int = 0
     /// The URL patterns that the trap guard has closed.
     var closedShapes: [UInt64] = []
 
     init() {}
+
+    mutating func addSample(isMissing: Bool) {
+        samples = samples << 1 | (isMissing ? 1 : 0)
+        sampleCount = min(UInt16.bitWidth, sampleCount + 1)
+    }
+
+    /// Whether the samples suggest a mass removal. A pass may take only a few, so they outlast it.
+    var seemsBroken: Bool {
+        samples & 3 == 3 || RemovalMachine.isMass(samples.nonzeroBitCount, of: sampleCount)
+    }
 
     static func id(_ host: UInt64) -> HistoryKeys.ID {
         HistoryKeys.ID(host: host, hash: URLFingerprint(high: 0, low: 0))
@@ -41,8 +53,8 @@ struct SiteRow: HistoryRow, Sendable, Equatable {
         (rates.trueDates, rates.falseDates, rates.missedChanges) = (try real(), try real(), try real())
         (rates.weight, filedRate, filedShare) = (try real(), try real(), try real())
         (pages, carried, served) = (try reader.count(), try reader.count(), try reader.count())
-        (sampled, sampledGone, stamp) = (try reader.count(), try reader.count(), try reader.signed())
-        servedAt = try reader.signed()
+        (sampleCount, samples) = (try reader.count(), UInt16(truncatingIfNeeded: try reader.count()))
+        (stamp, servedAt, missedAt) = (try reader.signed(), try reader.signed(), try reader.signed())
         (hasDates, awaitsWitness) = (try reader.byte() != 0, try reader.byte() != 0)
         if try reader.byte() != 0 {
             witness = URLFingerprint(high: try reader.sortable64(), low: try reader.sortable64())
@@ -56,10 +68,11 @@ struct SiteRow: HistoryRow, Sendable, Equatable {
             rates.missedChanges, rates.weight, filedRate, filedShare,
         ]
         for index in reals.indices { writer.sortable(Float(reals[index]).bitPattern) }
-        let counts: [5 of Int] = [pages, carried, served, sampled, sampledGone]
+        let counts: [5 of Int] = [pages, carried, served, sampleCount, Int(samples)]
         for index in counts.indices { writer.number(counts[index]) }
         writer.signed(stamp)
         writer.signed(servedAt)
+        writer.signed(missedAt)
         writer.byte(hasDates ? 1 : 0)
         writer.byte(awaitsWitness ? 1 : 0)
         writer.byte(witness == nil ? 0 : 1)

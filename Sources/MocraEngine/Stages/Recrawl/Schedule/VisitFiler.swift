@@ -60,31 +60,40 @@ struct VisitFiler {
     /// missing both before and after the host has served another.
     private func watchForRemoval(_ page: inout PageRow, _ filer: inout PageFiler) throws(StoreError) {
         let (id, rows) = (visit.id, filer.rows)
-        if isRead, before.unkeyedCount > 0, before.goneSince == 0, before.slot?.grade != ScheduleSlot.due {
-            filer.site.sampled += 1
-            if page.goneSince != 0 { filer.site.sampledGone += 1 }
+        let (wasMissing, isMissing) = (before.goneSince != 0, page.goneSince != 0)
+        // A page that was expected to be missing says nothing about the others.
+        let isExpected = isMissing && (wasMissing || before.slot?.grade == ScheduleSlot.due)
+        if isRead, before.unkeyedCount > 0, !page.isList, !isExpected {
+            filer.site.addSample(isMissing: isMissing)
         }
-        if isRead, page.hasContent, page.goneSince == 0 {
+        if isRead, page.hasContent, !isMissing {
             if !page.request.isEmpty, visit.isFetched { filer.site.witness = id.hash }
-            if before.hasContent, visit.isFetched {
+            // A request that was under way when a page went missing may be from before an outage.
+            let ageMs = Int64(visit.startedAt.milliseconds(to: .now()))
+            let isLater = ageMs < abs(WallClockInstant.now().milliseconds - filer.site.missedAt)
+            if filer.site.awaitsWitness { rows.hasNewDuePages = true }
+            if before.hasContent, visit.isFetched, isLater {
                 filer.site.served += 1
                 filer.site.servedAt = filer.pass.stamp
-                if exchange(&filer.site.awaitsWitness, with: false) { rows.hasNewDuePages = true }
+                filer.site.awaitsWitness = false
             }
         } else if filer.site.witness == id.hash {
             filer.site.witness = nil
         }
-        guard page.goneSince != 0 || before.goneSince != 0 else { return }
+        guard isMissing || wasMissing else { return }
         let key = filer.pass.keys.row(.missing, id)
-        guard page.goneSince != 0 else { return rows.delete(key) }
+        guard isMissing else { return rows.delete(key) }
         guard isRead, page.unkeyedCount > 0 else { return }
         if var missing: MissingRow = try rows.row(key) {
             // A host with a single page has no other to serve.
-            missing.isConfirmed = filer.site.served > missing.served || filer.site.pages <= 1
+            missing.isConfirmed =
+                filer.site.served > missing.served
+                || filer.site.pages <= 1 && before.readAt < filer.pass.stamp
             return rows.put(key, missing)
         }
         rows.put(key, MissingRow(served: filer.site.served, itemCount: page.unkeyedCount))
         filer.site.awaitsWitness = true
+        filer.site.missedAt = WallClockInstant.now().milliseconds
         filer.expedite(&page, id, isStale: true)
     }
 }
