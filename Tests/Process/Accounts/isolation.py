@@ -116,10 +116,9 @@ def test_a_callers_delay_spaces_only_its_own_requests(lab: Lab) -> None:
     (first,) = wait_until("the crawl's first request", lambda: origin.requests("slow"))
     for _ in range(2):
         zeta.call("POST", "/v2/scrape", {"url": origin.url(1, "quick"), "timeout": 15_000})
-    # The operator's delay still applies between accounts, and between one account's scrapes. A run counts it
-    # from when it sends a request, so a late arrival shortens the next interval at the origin.
+    # The operator's delay still applies between accounts, and between one account's scrapes.
     times = [first.time] + [request.time for request in origin.requests("quick")]
-    assert len(times) == 3 and times[1] - times[0] >= 0.3 and times[2] - times[0] >= 0.6, times
+    assert len(times) == 3 and times[1] - times[0] >= 0.3 and times[2] - times[1] >= 0.3, times
     assert origin.requests("slow") == [first]
     wait_until("the crawl's links", lambda: node.runs("state=running")[0]["figures"]["ledger"]["queued"] == 2)
 

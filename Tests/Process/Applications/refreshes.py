@@ -76,8 +76,7 @@ def documents(folder):
 
 
 def snapshot(folder):
-    """Only its files, because a kill can leave an emptied folder behind."""
-    return {path.relative_to(folder): path.read_text() for path in folder.rglob("*") if path.is_file()}
+    return {path.relative_to(folder): path.is_dir() or path.read_text() for path in folder.rglob("*")}
 
 
 def command(site, name, *flags):

@@ -123,6 +123,23 @@ def test_a_continuous_crawl_drops_copies_and_deletes_files(lab):
     assert files_in(folder) == {f"{name}.md" for name in ("index", "own", *"acdefgh")}
 
 
+def test_a_folder_that_a_killed_run_emptied_is_removed_by_the_next(lab):
+    site = articles(lab, **TOPICS, **{"old/deep/page": "depths"})
+    folder = lab.directory / "pages" / site.folder
+    crawl = Crawl(lab, site.url, "--revisit=1s..2s", "--documents", "--markdown-dir", folder.parent)
+    crawl.arguments += ["--robots=obey"]
+    process = crawl.start()
+    wait_until("the file", (folder / "old/deep/page.md").exists)
+    site.pages["/old/deep/page"] = article("nothing", NOINDEX)
+    wait_until("the removal", lambda: ("removed", "/old/deep/page") in changes(crawl.items))
+    process.kill()
+    process.wait()
+    assert (folder / "old").exists()
+    crawl.run("--max-time=1s", flag="--resume", code=None)
+    assert not (folder / "old").exists()
+    assert [path.name for path in folder.parent.iterdir()] == [site.folder]
+
+
 @pytest.mark.slow
 @pytest.mark.upgrade
 def test_a_removal_names_a_file_of_the_last_release(lab):

@@ -211,11 +211,13 @@ def disturb(crawl: Crawl, shop: Shop, rng: random.Random, number: int) -> list[I
         # A list's page that is missing by itself is indistinguishable from a deleted one.
         if shop.outage == "404":
             shop.outage_prefix = "/"
+        earlier = crawl.items
         items = crawl.run(code=None)
         shop.outage = ""
-        # A pass without any success leaves the previous one's file.
+        # A pass without any success leaves the previous one's file whole, and has no change to tell.
         if "output_kept" in crawl.warnings:
-            return []
+            assert items == earlier
+            assert [crawl.summary["changes"][kind] for kind in ("new", "changed", "removed")] == [0, 0, 0]
         return [item for item in items if not item["url"].endswith("/login")]
     crawl.kill_after(shop, rng.randint(2, 6))
     return crawl.run(flag="--resume" if number % 3 else "--state", code=None)

@@ -56,7 +56,7 @@ struct ScrapeModule: Module {
     var options: ModuleOptions {
         var options = SiteParts.options(
             scope: isCrawling ? request.links.scope(of: request.urls[0]) : .any,
-            request.kind == .crawl ? .scrapedSite : request.kind == .batch ? .scrapedBatch : .scrape)
+            request.kind == .crawl ? .scrapedSite : request.kind == .batch ? .scrapedBatch : .scrapedPage)
         // An action that fails on some pages must not end the job.
         (options.maxInflight, options.maxErrors) = (request.concurrencyMax, 0)
         options.timeout = fetchTimeout

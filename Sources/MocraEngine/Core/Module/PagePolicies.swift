@@ -26,6 +26,8 @@ package struct PagePolicies: OptionSet, Sendable {
     package static let keepsNoindexSections: PagePolicies = PagePolicies(rawValue: 1 << 9)
     /// Its steps report the sitemaps that they leave unread.
     package static let reportsSitemaps: PagePolicies = PagePolicies(rawValue: 1 << 10)
+    /// The host's delay counts from each response, as it does between separate runs.
+    package static let delaysFromResponse: PagePolicies = PagePolicies(rawValue: 1 << 11)
 }
 
 extension CompiledModule {

@@ -9,8 +9,9 @@ extension PagePolicies {
         .keepsNoindexSeeds,
     ]
     static let declared: PagePolicies = .testsSamePages
-    /// For `mocra scrape`, and the scrape API's single pages.
-    package static let scrape: PagePolicies = [.followsForwards, .followsAnyForward, .reportsSitemaps]
+    static let scrape: PagePolicies = [.followsForwards, .followsAnyForward, .reportsSitemaps]
+    /// The scrape API's single pages share a run, which must not bring their requests closer together.
+    package static let scrapedPage: PagePolicies = scrape.union(.delaysFromResponse)
     package static let scrapedBatch: PagePolicies = scrape.union(.testsSamePages)
     package static let scrapedSite: PagePolicies = scrapedBatch.union([
         .keepsNoindexSeeds, .keepsNoindexSections,

@@ -7,10 +7,15 @@ import Synchronization
 /// Isolation: any thread.
 final class MarkdownDirectory: Sendable {
     private static let foldersMax: Int = 100_000
+    private static let listBytesMax: Int = 32 << 20
 
     private let root: String
-    /// The folders that have lost a file, relative to the root.
-    private let emptied: Mutex<Set<String>> = Mutex([])
+    /// The folders that this run has added to `list`.
+    private let listed: Mutex<Set<String>> = Mutex([])
+
+    /// Lists the folders that have lost a file, relative to the root, each ended by a zero byte. It is on
+    /// disk, so that the next run removes those that a killed one has left.
+    private var list: String { root + "/.emptied" }
 
     init(_ root: String) { self.root = root }
 
@@ -25,9 +30,12 @@ final class MarkdownDirectory: Sendable {
         do throws(FileDescriptor.Failure) {
             try await BlockingPool.disk.run { [self] () throws(FileDescriptor.Failure) in
                 guard isIntact(path, of: url) else { return }
+                if listed.withLock({ $0.count < Self.foldersMax && $0.insert(folder).inserted }) {
+                    // Deleting must work on a full disk too.
+                    try? FileDescriptor(list, flags: O_WRONLY | O_CREAT | O_APPEND).write(folder.utf8 + [0])
+                }
                 guard unsafe unlink(file) == 0 || errno == ENOENT else { throw FileDescriptor.Failure(errno) }
                 try DurableFile.syncDirectory(root + "/" + folder)
-                emptied.withLock { if $0.count < Self.foldersMax { $0.insert(folder) } }
             }
         } catch {
             throw .cannotWrite(path: file, reason: error.reason)
@@ -36,15 +44,17 @@ final class MarkdownDirectory: Sendable {
 
     /// Call it once nothing writes files any more, since a writer expects the folder that it has found.
     func removeEmptiedFolders() async {
-        let folders = emptied.withLock { exchange(&$0, with: []) }
-        guard !folders.isEmpty else { return }
-        await BlockingPool.disk.run { [root] in
-            for folder in folders {
-                var parts = folder.split(separator: "/")
+        listed.withLock { $0 = [] }
+        await BlockingPool.disk.run { [root, list] in
+            guard let folders = try? FileDescriptor(list, flags: O_RDONLY).read(bytesMax: Self.listBytesMax)
+            else { return }
+            for folder in Set(folders.split(separator: 0)) {
+                var parts = String(decoding: folder, as: UTF8.self).split(separator: "/")
                 while !parts.isEmpty, unsafe rmdir(root + "/" + parts.joined(separator: "/")) == 0 {
                     parts.removeLast()
                 }
             }
+            unsafe unlink(list)
         }
     }
 

@@ -109,7 +109,9 @@ final class PageFetcher {
         if download.origin == .cache {
             queue.frontier.spared(id)
         } else {
-            end(attempt, sentAt: timing.requestLeft(before: now), HostReport(download, at: now))
+            let sentAt =
+                context.modules[module].has(.delaysFromResponse) ? now : timing.requestLeft(before: now)
+            end(attempt, sentAt: sentAt, HostReport(download, at: now))
         }
         load.noteResponseTime(of: download, at: now)
         // Behind proxies all hosts would seem to be at one address.
