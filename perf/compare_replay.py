@@ -10,6 +10,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -78,6 +79,27 @@ def write_archives(archive: Path, folder: Path) -> None:
             shutil.copyfileobj(source, plain)
 
 
+def rounds(options: argparse.Namespace) -> Iterator[tuple[Job, list[tuple[float, float]]]]:
+    """Yields each job with mocra's and the peer's CPU time per page in each round, in microseconds."""
+    replay = [str(options.mocra.absolute()), "replay", "--stream", "--quiet", "--keep-noindex"]
+    with tempfile.TemporaryDirectory() as scratch:
+        folder = Path(scratch)
+        write_archives(options.archive, folder)
+        seconds([*replay, "--warc", "all.warc"], folder)
+        pages = (folder / "rows").read_bytes().count(b"\n")
+
+        def page_us(command: list[str], job: Job) -> float:
+            return net_seconds(command, job.suffix, folder) * 1e6 / pages
+
+        for name in options.job:
+            job, peer = JOBS[name], peer_command(name, options)
+            if peer is None:
+                print(f"{name} is left out, because it needs --mdream", file=sys.stderr)
+                continue
+            own = [*replay, *job.flags, "--warc"]
+            yield job, [(page_us(own, job), page_us(peer, job)) for _ in range(options.rounds)]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("mocra", type=Path, help="a release binary")
@@ -89,26 +111,12 @@ def main() -> None:
     parser.add_argument("--job", nargs="+", choices=JOBS, default=list(JOBS))
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
-    replay = [str(options.mocra.absolute()), "replay", "--stream", "--quiet", "--keep-noindex"]
-    with tempfile.TemporaryDirectory() as scratch:
-        folder = Path(scratch)
-        write_archives(options.archive, folder)
-        seconds([*replay, "--warc", "all.warc"], folder)
-        pages = (folder / "rows").read_bytes().count(b"\n")
-        print(f"| CPU per page (µs), of {pages} | mocra | Peer | Ratio |\n|---|---:|---|---|")
-        for name in options.job:
-            job, peer = JOBS[name], peer_command(name, options)
-            if peer is None:
-                print(f"{name} is left out, because it needs --mdream", file=sys.stderr)
-                continue
-            sides = [*replay, *job.flags, "--warc"], peer
-            rounds = [
-                [net_seconds(side, job.suffix, folder) for side in sides] for _ in range(options.rounds)
-            ]
-            own, other = (statistics.median(side) * 1e6 / pages for side in zip(*rounds, strict=True))
-            ratios = [first / second for first, second in rounds]
-            ratio = f"{statistics.median(ratios):.2f} ({min(ratios):.2f}\N{EN DASH}{max(ratios):.2f})"
-            print(f"| {job.title} | {own:,.0f} | {job.peer}: {other:,.0f} | {ratio} |", flush=True)
+    print("| CPU per page (µs) | mocra | Peer | Ratio |\n|---|---:|---|---|")
+    for job, times in rounds(options):
+        own, other = (statistics.median(side) for side in zip(*times, strict=True))
+        ratios = [first / second for first, second in times]
+        ratio = f"{statistics.median(ratios):.2f} ({min(ratios):.2f}\N{EN DASH}{max(ratios):.2f})"
+        print(f"| {job.title} | {own:,.0f} | {job.peer}: {other:,.0f} | {ratio} |", flush=True)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the tables of docs/performance.md, and the README's figures, from the results of measure.py.
+"""Writes the tables of docs/performance.md, and the README's figures and chart, from measure.py's results.
 
 The page marks each table with `<!-- results/NAME.json -->` and `<!-- end -->`. A table without its file stays
 as it is.
@@ -14,6 +14,8 @@ import sys
 import textwrap
 from pathlib import Path
 from typing import Any, NamedTuple
+
+import chart
 
 Json = dict[str, Any]
 
@@ -37,6 +39,7 @@ COLUMNS = {
     ],
     "web": ["page_kib", "cpu_us_per_domain", "cpu_us_per_page", "pages_per_second", "peak_mib"],
     "site": ["cpu_us_per_page", "peak_mib"],
+    "replay": ["cpu_us_per_page"],
     "instructions": ["instructions"],
     "fetch": ["cpu_us_per_request"],
     "client": ["cpu_us_per_request"],
@@ -47,28 +50,21 @@ COLUMNS = {
 # For benchmarks with a peer: the pattern of mocra's series, and that of the peer's series for its `key`.
 SUFFIXED = (r"(?P<title>(?P<key>.+)), (mocra|FetchClient|3 nodes)", "{key}, (.+)")
 CODEC_PEERS = "(?:{key}, )?((?<=, )msgspec|msgpack-c(?= ))(?: {key})?"
-PAIRS = dict.fromkeys(["site", "fetch", "client", "cluster"], SUFFIXED) | {
+PAIRS = dict.fromkeys(["site", "replay", "fetch", "client", "cluster"], SUFFIXED) | {
     "codec": (r"(?P<title>(?P<key>(\w+ )?(en|de)code)(?!, msgspec).*)", CODEC_PEERS),
     "raft": (r"mocra, (?P<title>(?P<key>.+))", "(etcd), {key}"),
 }
-# The benchmark, workload and measure behind each row of the README, by the row's first words. Where a
-# workload has several peers, the row's second cell chooses one.
-README_ROWS = {
-    "[Crawl a real site": ("site", "Titles", "cpu_us_per_page"),
-    "The same crawl": ("site", "Titles", "peak_mib"),
-    "Scrape it with": ("site", "Two CSS selectors and an XPath", "cpu_us_per_page"),
-    "Turn it into Markdown": ("site", "Markdown", "cpu_us_per_page"),
-    "[Call a service": ("client", "https 1 KiB", "cpu_us_per_request"),
-    "[Fetch 1 KiB over HTTP/1.1": ("fetch", "HTTP/1.1 1 KiB", "cpu_us_per_request"),
-    "[Fetch 1 KiB over HTTP/2": ("fetch", "TLS HTTP/2 1 KiB", "cpu_us_per_request"),
-    "[Encode": ("codec", "encode", "ns"),
-    "Decode it in place": ("codec", "decode, borrowed", "ns"),
-    "Decode it to": ("codec", "decode, owned", "ns"),
-    "Encode your own": ("codec", "nested encode, Codable", "ns"),
-    "Decode that struct": ("codec", "nested decode, Codable", "ns"),
-    "Encode it with": ("codec", "nested encode, macro", "ns"),
-    "Decode it with": ("codec", "nested decode, macro", "ns"),
-    "[Crawl with 100 million": ("aged", "100M URLs", "cpu_us_per_page"),
+# The benchmark and the workload behind each bar of the README's chart.
+BARS = {
+    "Crawl a site's titles": ("site", "Titles"),
+    "Scrape a site with selectors": ("site", "Two CSS selectors and an XPath"),
+    "Crawl a site into Markdown": ("site", "Markdown"),
+    "Archive to main text": ("replay", "The main content as text"),
+    "Archive to whole-page Markdown": ("replay", "The whole page as Markdown alone"),
+    "Archive to fields": ("replay", "Three selectors"),
+    "Fetch 1 KiB over HTTP/1.1": ("fetch", "HTTP/1.1 1 KiB, 64 connections"),
+    "Call a service over TLS": ("client", "https 1 KiB"),
+    "Encode MessagePack": ("codec", "encode"),
 }
 # The workload of the capacity benchmark behind each of the README's rates, by the words that follow the rate.
 README_RATES = {"for their titles": "Titles", "into WARC": "WARC", "into Markdown": "Markdown"}
@@ -180,38 +176,33 @@ def load(path: Path) -> Json | None:
     return result
 
 
-def against_first(result: Json) -> list[Comparison]:
-    """Compares each series with the first, for a benchmark without a peer."""
-    first, *others = result["series"]
-    base = {each["name"]: each for each in first["measures"]}
-    return [
-        Comparison(series["name"], first["name"], each, base[each["name"]])
-        for series in others
-        for each in series["measures"]
-        if each["name"] in base
-    ]
+def bars(results: Path) -> list[chart.Bar]:
+    """Where a workload has several peers, its bar is against the fastest."""
+    found = []
+    for job, (benchmark, workload) in BARS.items():
+        if result := load(results / f"{benchmark}.json"):
+            time = COLUMNS[benchmark][0]
+            rows = [row for row in comparisons(result) if (row.workload, row.ours["name"]) == (workload, time)]
+            if not rows:
+                sys.exit(f"{benchmark}.json has no {time} for {workload}")
+            ratio, peer = max((round(statistics.median(row.ratios()), 2), row.peer) for row in rows)
+            found.append(chart.Bar(job, peer, ratio))
+    return found
 
 
 def readme_line(line: str, results: Path) -> str:
-    """Replaces a known rate, or the last two cells of a known row, which are its ratio and version."""
+    """Replaces the known rates."""
     for words, workload in README_RATES.items():
         if f"pages/s {words}" in line and (result := load(results / "capacity.json")):
             rate = statistics.median(measures(result)[f"{workload}, 2 loops"]["pages_per_second"]["rounds"])
             line = re.sub(rf"[\d,.]+(?= pages/s {words})", number(rate), line)
-    for start, (benchmark, workload, measure) in README_ROWS.items():
-        if line.startswith(f"| {start}") and (result := load(results / f"{benchmark}.json")):
-            for row in against_first(result) if benchmark == "aged" else comparisons(result):
-                is_peer = row.peer.lower() in line.split("|")[2].lower()
-                if is_peer and row.workload.startswith(workload) and row.ours["name"] == measure:
-                    return f"{line.rsplit('|', 3)[0]}| {row.ratio()} | {version(result)} |"
-            sys.exit(f"{benchmark}.json has no {measure} for {workload}")
     return line
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--results", type=Path, default=HERE / "results", help="directory of saved results")
-    parser.add_argument("--page", type=Path, help="edit only this page")
+    parser.add_argument("--page", type=Path, help="edit only this page, or this chart")
     parser.add_argument("--check", action="store_true", help="fail if the page is out of date; do not write")
     options = parser.parse_args()
 
@@ -219,10 +210,13 @@ def main() -> None:
         result = load(options.results / block[2])
         return block[1] + table(result) + block[3] if result else block[0]
 
-    pages = [HERE.parent / "docs/performance.md", HERE.parent / "README.md"]
+    pages = [HERE.parent / name for name in ("docs/performance.md", "README.md", "docs/images/speed.svg")]
     for page in [options.page] if options.page else pages:
         old = page.read_text(encoding="utf-8")
-        new = "\n".join(readme_line(line, options.results) for line in BLOCK.sub(fill, old).split("\n"))
+        if page.suffix == ".svg":
+            new = chart.draw(bars(options.results))
+        else:
+            new = "\n".join(readme_line(line, options.results) for line in BLOCK.sub(fill, old).split("\n"))
         if not options.check:
             page.write_text(new, encoding="utf-8")
         elif new != old:

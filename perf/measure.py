@@ -16,6 +16,7 @@ from typing import Any
 import clients
 import compare_clients
 import compare_fetch
+import compare_replay
 import compare_sites
 import count_instructions
 import origin
@@ -89,13 +90,23 @@ def site(options: argparse.Namespace) -> Samples:
             yield f"{title}, {turn.crawler}", figures
 
 
+def replay(options: argparse.Namespace) -> Samples:
+    if not (options.archive and options.mdream):
+        raise origin.Failure("it needs --archive and --mdream")
+    setup = argparse.Namespace(**vars(options), mocra=options.bin / "mocra", job=list(compare_replay.JOBS))
+    for job, times in compare_replay.rounds(setup):
+        for own, other in times:
+            yield f"{job.title}, mocra", {"cpu_us_per_page": own}
+            yield f"{job.title}, {job.peer}", {"cpu_us_per_page": other}
+
+
 def instructions(options: argparse.Namespace) -> Samples:
     jobs = ["titles"] if options.smoke else JOBS
     for title, count in count_instructions.counts(options.bin / "mocra", SQLITE, jobs):
         yield title, {"instructions": count / 1000}
 
 
-SCRIPTS = {"site": site, "instructions": instructions, "fetch": fetch, "client": client}
+SCRIPTS = {"site": site, "replay": replay, "instructions": instructions, "fetch": fetch, "client": client}
 PARTS = [*COMMANDS, *SCRIPTS]
 
 
@@ -139,6 +150,8 @@ def main() -> None:
     parser.add_argument(
         "--clients", type=Path, default="perf/http-clients/.build/release", help="the build of http-clients"
     )
+    parser.add_argument("--archive", type=Path, help="adds the part replay: see compare_replay.py")
+    parser.add_argument("--mdream", type=Path, metavar="PROGRAM", help="for the part replay")
     parser.add_argument("--smoke", type=Path, dest="trial", metavar="DIR", help="save one tiny round in DIR")
     options = parser.parse_args()
     if unknown := set(options.parts) - set(PARTS):
@@ -149,7 +162,7 @@ def main() -> None:
     results = options.trial or HERE / "results"
     results.mkdir(parents=True, exist_ok=True)
     failed = []
-    for part in options.parts or PARTS:
+    for part in options.parts or [part for part in PARTS if part != "replay" or options.archive]:
         start = time.monotonic()
         try:
             result = measure(part, options)

@@ -290,7 +290,7 @@ def test_headline_ratios_mark_losses_and_need_a_peer(lab: Lab) -> None:
         return {"name": f"Titles, {client}", "measures": both}
 
     page = lab.directory / "page.md"
-    page.write_text("<!-- results/site.json -->\n<!-- end -->\n| The same crawl | wget2 | 9 | 0.1.0 |\n")
+    page.write_text("<!-- results/site.json -->\n<!-- end -->\n")
     command = [sys.executable, HEADLINE, "--results", lab.directory, "--page", page]
     own = series("mocra", [100, 300, 200], [30, 30, 30])
     write(lab, "site.json", benchmark="site", series=[own])
@@ -299,17 +299,19 @@ def test_headline_ratios_mark_losses_and_need_a_peer(lab: Lab) -> None:
     write(lab, "site.json", benchmark="site", series=[own, *peers])
     subprocess.run(command, check=True)
     assert "| 200 | wget2: 400 | 0.40 (0.25–0.75) |" in page.read_text()
-    assert "| The same crawl | wget2 | **1.50** | 1.0.0 |" in page.read_text()
+    assert "| wget2: 20.0 | **1.50** (1.50–1.50) |" in page.read_text()
 
 
-def test_the_readme_compares_an_aged_crawl_with_a_new_one(lab: Lab) -> None:
-    costs = {"New crawl": 200, "10M URLs": 220, "100M URLs": 300}
+def test_a_bar_of_the_chart_is_against_the_fastest_peer(lab: Lab) -> None:
+    costs = {"mocra": 300, "netweir": 900, "wget2": 200}
     series = [
-        {"name": name, "measures": [measure([cost], "lower", name="cpu_us_per_page")]}
+        {"name": f"{workload}, {name}", "measures": [measure([cost], "lower", name="cpu_us_per_page")]}
+        for workload in ("Titles", "Two CSS selectors and an XPath", "Markdown")
         for name, cost in costs.items()
     ]
-    write(lab, "aged.json", benchmark="aged", series=series)
-    page = lab.directory / "page.md"
-    page.write_text("| [Crawl with 100 million stored URLs](a) | A new crawl | 9 | 0.1.0 |\n")
-    subprocess.run([sys.executable, HEADLINE, "--results", lab.directory, "--page", page], check=True)
-    assert "| A new crawl | **1.50** |" in page.read_text()
+    write(lab, "site.json", benchmark="site", series=series)
+    chart = lab.directory / "speed.svg"
+    chart.touch()
+    subprocess.run([sys.executable, HEADLINE, "--results", lab.directory, "--page", chart], check=True)
+    assert chart.read_text().count(">1.50<") == chart.read_text().count('<rect class="loss"') == 3
+    assert "(wget2)" in chart.read_text() and "netweir" not in chart.read_text()

@@ -21,3 +21,9 @@ def test_a_rate_that_has_drifted_is_noticed(tmp_path):
     page = tmp_path / "README.md"
     page.write_text((ROOT / "README.md").read_text().replace(" pages/s into WARC", "0 pages/s into WARC"))
     assert "is out of date" in check("--page", page).stderr
+
+
+def test_a_bar_that_has_drifted_is_noticed(tmp_path):
+    chart = tmp_path / "speed.svg"
+    chart.write_text((ROOT / "docs/images/speed.svg").read_text().replace(">0.", ">1.", 1))
+    assert "is out of date" in check("--page", chart).stderr
