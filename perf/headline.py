@@ -182,7 +182,8 @@ def bars(results: Path) -> list[chart.Bar]:
     for job, (benchmark, workload) in BARS.items():
         if result := load(results / f"{benchmark}.json"):
             time = COLUMNS[benchmark][0]
-            rows = [row for row in comparisons(result) if (row.workload, row.ours["name"]) == (workload, time)]
+            rows = [row for row in comparisons(result) if row.workload == workload]
+            rows = [row for row in rows if row.ours["name"] == time]
             if not rows:
                 sys.exit(f"{benchmark}.json has no {time} for {workload}")
             ratio, peer = max((round(statistics.median(row.ratios()), 2), row.peer) for row in rows)
