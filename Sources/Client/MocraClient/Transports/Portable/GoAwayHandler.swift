@@ -6,8 +6,9 @@ internal import NIOHTTP2
 ///
 /// SwiftNIO reports them as cancelled, like streams that the server has begun to process. A POST could then
 /// not be sent again, and nginx ends each connection after 1,000 requests.
-final class GoAwayHandler: ChannelInboundHandler {
+final class GoAwayHandler: ChannelDuplexHandler {
     typealias InboundIn = HTTP2Frame
+    typealias OutboundIn = HTTP2Frame
 
     /// Reports such a stream as refused.
     private final class StreamHandler: ChannelInboundHandler {
@@ -26,7 +27,10 @@ final class GoAwayHandler: ChannelInboundHandler {
         }
     }
 
+    private static let lingering: TimeAmount = .seconds(5)
+
     private var lastProcessed: HTTP2StreamID = .maxID
+    private var hasUploaded: Bool = false
 
     static func add(toConnection channel: any Channel) throws {
         let pipeline: ChannelPipeline.SynchronousOperations = channel.pipeline.syncOperations
@@ -43,6 +47,26 @@ final class GoAwayHandler: ChannelInboundHandler {
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         if case .goAway(let last, _, _) = Self.unwrapInboundIn(data).payload { lastProcessed = last }
         context.fireChannelRead(data)
+    }
+
+    func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
+        if case .data(let content) = Self.unwrapOutboundIn(data).payload, content.data.readableBytes > 0 {
+            hasUploaded = true
+        }
+        context.write(data, promise: promise)
+    }
+
+    /// After a GOAWAY, AsyncHTTPClient closes the connection as soon as its last stream ends. A server that
+    /// has responded early would lose the end of the upload, so it gets time to read that and close first.
+    func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {
+        guard hasUploaded, lastProcessed != .maxID else { return context.close(mode: mode, promise: promise) }
+        let timer: Scheduled<Void> = context.eventLoop.assumeIsolated().scheduleTask(in: Self.lingering) {
+            context.close(mode: mode, promise: nil)
+        }
+        context.channel.closeFuture.whenComplete { _ in
+            timer.cancel()
+            promise?.succeed()
+        }
     }
 }
 #endif
