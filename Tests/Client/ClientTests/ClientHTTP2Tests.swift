@@ -32,7 +32,9 @@ struct ClientHTTP2Tests {
         #expect(try await client.get(origin.url("early-size")).text == "100000")
         var unread = try FetchClient.Request(origin.url("ok"), method: "POST", body: body)
         unread.idleTimeout = .seconds(2)
-        #expect(try await failure { try await client.send(unread) }.code == "UPLOAD_UNFINISHED")
+        let code = try await failure { try await client.send(unread) }.code
+        // The portable transport may have buffered the whole body by then.
+        #expect(code == "UPLOAD_UNFINISHED" || !isNative && code == "IDLE_TIMEOUT", "\(code)")
         withExtendedLifetime(origin) {}
     }
 
