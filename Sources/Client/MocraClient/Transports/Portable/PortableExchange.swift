@@ -43,6 +43,12 @@ final class PortableExchange: BodySource {
     /// The route that was tried last.
     var route: PortableRoute? { state.withLock { $0.route } }
 
+    /// Whether the request may be repeated after a pooled connection has closed (RFC 9112 §9.3.1).
+    var mayResend: Bool {
+        message.request.isIdempotent && message.request.resendsOverFreshConnection
+            && state.withLock { $0.upload == nil }
+    }
+
     var ending: TransferEnding { state.withLock { $0.ending } ?? TransferEnding() }
 
     /// Fails the exchange after this time, unless the result is cancelled.
@@ -103,10 +109,6 @@ final class PortableExchange: BodySource {
             request.body = .bytes(ByteBuffer(bytes: message.request.body))
         }
         if message.request.content == nil { awaitFirstByte() }
-        // The pool does not tell whether it reuses a connection, which may have closed (RFC 9112 §9.3.1).
-        var mayResend: Bool =
-            route.hasConnected && upload == nil && message.request.isIdempotent
-            && message.request.resendsOverFreshConnection
         while true {
             do {
                 try Task.checkCancellation()
@@ -118,11 +120,7 @@ final class PortableExchange: BodySource {
                 // The pool has chosen an HTTP/2 connection that was already closing.
                 throw .unprocessed
             } catch {
-                let failure = FetchError(portable: error, on: route, hasHead: false)
-                guard mayResend, failure.code == "CLOSED_EARLY" || failure.code == "RESET" else {
-                    throw failure
-                }
-                mayResend = false
+                throw FetchError(portable: error, on: route, hasHead: false)
             }
         }
     }

@@ -45,11 +45,20 @@ public final class PortableTransport: FetchTransport {
         _ message: PortableRequest, in exchange: PortableExchange
     ) async throws(FetchError) -> HTTPClientResponse {
         var addresses: ArraySlice<String?> = try await addresses(for: message, in: exchange)[...]
+        var mayResend: Bool = exchange.mayResend
         while true {
-            let route = try routes.route(message.routeKey(address: addresses.removeFirst()))
+            let route = try routes.route(message.routeKey(address: addresses[addresses.startIndex]))
+            // The pool does not tell whether it reuses a connection.
+            let mayReuse: Bool = route.hasConnected
             do {
                 return try await exchange.send(over: route)
             } catch {
+                if mayResend, mayReuse, error.code == "CLOSED_EARLY" || error.code == "RESET" {
+                    mayResend = false
+                    routes.retire(route)
+                    continue
+                }
+                addresses.removeFirst()
                 guard error.precedesRequest || error.isFailedHandshake, !addresses.isEmpty else {
                     throw error
                 }
