@@ -46,7 +46,7 @@ import Testing
             "/a", "%",
             "\\", " ", "é", "12345", "word",
         ]
-        var random = SplitMix64(seed: 7)
+        var random = SeededRandom(seed: 7)
         for _ in 0..<2_000 {
             let html = (0..<Int.random(in: 0..<60, using: &random)).map { _ in
                 pieces[Int.random(in: pieces.indices, using: &random)]

@@ -144,9 +144,8 @@ def test_an_unknown_firewall_is_a_stand_in(lab, is_list):
     else:
         items, summary = crawl(lab, site, *ONE_AT_A_TIME, code=3)
         rows = items.values()
-    assert [row.get("error") for row in rows if row.get("title") not in TOPICS][1:] == [None] + [
-        "stand_in"
-    ] * 4
+    # The four pages that were served come first, and then the first notice, which nothing has exposed yet.
+    assert [row.get("error") for row in rows][4:] == [None] + ["stand_in"] * 4
     assert warnings(summary)["stand_in"] == 4 and warnings(summary)["same_result"] == 1
 
 
