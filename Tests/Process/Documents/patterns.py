@@ -56,7 +56,7 @@ def test_an_exception_outlasts_a_resume(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("flag", ["--no-state", "--fresh"])
-def test_a_sample_that_leads_to_a_document_opens_its_pattern(lab: Lab, flag: str) -> None:
+def test_noindex_pages_behind_nofollow_links_close_no_pattern(lab: Lab, flag: str) -> None:
     site = wiki(lab, tool_head="<meta name=robots content=noindex>")
     for path in ARTICLES:
         site.pages[path].body = str(site.pages[path].body).replace(
@@ -68,7 +68,7 @@ def test_a_sample_that_leads_to_a_document_opens_its_pattern(lab: Lab, flag: str
         site.pages[f"/old/{name}"] = page(f"Old {name}")
     items, summary = crawl(lab, site, "--documents", flag)
     assert sum(path.startswith("/old/") for path in items) == 15
-    assert set(left_out(summary)) == {'"edit" /*?do&page (nofollow)'}
+    assert not left_out(summary) and len(tools(site)) == 120
 
 
 @pytest.mark.parametrize(("head", "patterns"), [(REFUSAL, PATTERNS), ("", set())])

@@ -69,6 +69,8 @@ struct DocumentText: Sendable {
         details?.isPlain == false && byteCount < blocks.count(where: \.leads) * Self.proseBytesMin
     }
 
+    var countsEntries: Bool { blocks.contains { $0.traits.contains(.count) } }
+
     /// Whether it is small enough for the caches of recent pages.
     var isSmall: Bool { blocks.count + (details?.media.count ?? 0) <= 512 }
 

@@ -103,10 +103,9 @@ struct TextCover {
 
     /// Whether it counts no entries, where a source with its title counts some.
     private var isEmptyList: Bool {
-        func counts(_ text: DocumentText) -> Bool { text.blocks.contains { $0.traits.contains(.count) } }
-        return counts(text)
+        text.countsEntries
             && sources.contains {
-                $0.details?.title.whole == text.details?.title.whole && counts($0)
+                $0.details?.title.whole == text.details?.title.whole && $0.countsEntries
                     && $0.blocks.count(where: \.leads) > 1
             }
     }

@@ -10,7 +10,7 @@ struct CopyRelease {
         /// Canonical pages precede those that name them, and documents the lists that quote them. Among
         /// lists, the plain and long ones have the entries of the filtered ones.
         init(_ page: HeldCopy, _ rules: CopyRules) {
-            let isList: Bool = page.text.isMostlyLinks
+            let isList: Bool = page.text.isMostlyLinks || page.text.countsEntries
             let parameters: Int = page.url.queryPairs.count
             href = page.url.href
             numbers = [

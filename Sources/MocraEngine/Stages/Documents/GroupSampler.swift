@@ -9,8 +9,8 @@ final class GroupSampler: ResponseStage {
     private let context: FeatureContext
     private let links: LinkIndex
     private var samples: PatternSamples
-    /// Set for missing pages that are `noindex`. A tool often has status 404 if it has nothing to show.
-    private var isNofollow: PageNotes<Bool> = PageNotes()
+    /// Set for missing pages that are `noindex` and `nofollow`, as a tool with nothing to show often is.
+    private var missingTools: PageNotes<Bool> = PageNotes()
     /// The hashes of the pages at URLs with a return address.
     private var texts: PageNotes<UInt64> = PageNotes()
 
@@ -76,7 +76,7 @@ final class GroupSampler: ResponseStage {
         // A large page must not be parsed on the loop.
         let isSmall: Bool = response.bodyBytes < ParserPool.bodyBytesMin
         if response.status == 404, isSmall, response.robots.forbidsIndexing(at: response.fetchedAt) {
-            isNofollow[attempt.id] = response.robots.nofollow
+            missingTools[attempt.id] = response.robots.nofollow
         }
         guard response.status == 200, let group = SampledGroup.returning(attempt.entry),
             !samples.update(group, \.hasException)
@@ -115,14 +115,9 @@ final class GroupSampler: ResponseStage {
         }
         // The target of a redirect only inherits the note.
         guard let note, !attempt.page.isRedirect else { return }
-        if let isNofollow = isNofollow[attempt.id], isNofollow || note.isNofollow {
-            return samples.count(attempt, for: .pattern(url, note)) { $0.fetched(isRefusal: true) }
-        }
+        let isRefusal: Bool = refuses || missingTools[attempt.id] == true
         // Other errors say nothing about a pattern, and an earlier pass has counted an unmodified page.
-        guard attempt.decision == .parse || attempt.next != nil else { return }
-        let isRefusal: Bool = refuses || !hasItem && note.isNofollow
+        guard isRefusal || attempt.decision == .parse || attempt.next != nil else { return }
         samples.count(attempt, for: .pattern(url, note)) { $0.fetched(isRefusal: isRefusal) }
-        guard !isRefusal, let source = note.source else { return }
-        samples.count(attempt, for: SampledGroup(kind: .link, key: source)) { $0.fetched(isRefusal: false) }
     }
 }

@@ -1,8 +1,8 @@
 /// Decides whether one `SampledGroup` is closed, and which of its URLs are fetched as samples.
 ///
 /// - A pattern closes once enough pages link to it and enough of its pages were fetched, each of which
-///   refused both indexing and following. That a page had no new text is no evidence: rare and late documents
-///   look the same.
+///   refused both indexing and following. That a page had no new text or only `noindex` is no evidence:
+///   rare and late documents look the same.
 /// - URLs with a return address close once two have given the same text.
 /// - The recombined links of views are closed from the start.
 ///
