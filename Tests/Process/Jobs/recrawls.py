@@ -105,7 +105,10 @@ def test_a_history_belongs_to_its_account_and_name_and_outlives_its_runs(lab):
     lab.mocra("restore", lab.directory / "backup.tar.zst", "--data-dir", node.data)
     node.start()
     wait_until("a ready node", lambda: node.get("/ready"))
-    assert new("--name", "web") == 0
+    # The outputs may be ahead of a restored history, so its first pass writes every item again.
+    restored = summary(fleet.submit(*job, "--name", "web"))
+    assert "history_restored" in {warning["code"] for warning in restored["warnings"]}
+    assert restored["items"] == 7 and new("--name", "web") == 0
     node.cli("accounts", "erase", "acme", "--yes")
     assert [new("--name", "web", key=ACME_KEY), new("--name", "web")] == [7, 0]
 
