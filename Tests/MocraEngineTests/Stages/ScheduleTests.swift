@@ -139,6 +139,15 @@ struct ScheduleTests {
         #expect(queue.count == 0)
     }
 
+    @Test func `a fast host's known pages keep their share between two releases`() {
+        var queue = RevisitQueueMachine(machine, share: 0.5)
+        for number in UInt64(0)..<1_000 { _ = queue.add(entry(number), at: 0) }
+        _ = queue.release(all: false, at: 0)
+        for _ in 0..<50 { queue.ended(host: 1, isOther: true, queued: 500, at: 0) }
+        let released = queue.release(all: false, at: 0)
+        #expect(released.count == 50)
+    }
+
     @Test func `a host that is behind gets few pages at a time`() {
         var queue = RevisitQueueMachine(machine, share: 0.5)
         for number in UInt64(0)..<1_000 { _ = queue.add(entry(number), at: 0) }

@@ -62,7 +62,9 @@ struct RevisitQueueMachine: Sendable {
     mutating func ended(host: UInt64, isOther: Bool, queued: Int, at now: Int64) {
         guard let index = hosts.index(forKey: host) else { return }
         let (credit, window) = (hosts.values[index].credit, hosts.values[index].window)
-        if isOther { hosts.values[index].credit = min(credit + ratio, 2 + ratio) }
+        // A fast host has many turns between two releases. Credit that no page waits for is not saved up.
+        let creditMax = max(2 + ratio, Double(min(Self.windowMax, hosts.values[index].waiting.count)))
+        if isOther { hosts.values[index].credit = min(credit + ratio, creditMax) }
         let isFree = queued <= hosts.values[index].released
         // A released page cannot be overtaken, so the window grows only while the host runs dry.
         hosts.values[index].window = isFree ? min(Self.windowMax, max(2, window + (queued == 0 ? 1 : 0))) : 0
