@@ -155,6 +155,10 @@ def test_the_targets_of_redirects_have_return_addresses_too(lab: Lab) -> None:
     for path in TOPICS:
         pages[f"{path}/reply"] = redirect(f"/closed?from={path}/reply")
         pages[f"/closed?from={path}/reply"] = document("Closed", f"<h1>Closed</h1><p>{prose(1)}")
-    items, summary = crawl(lab, Site(lab, pages), "--documents", "--concurrency=1")
+    site = Site(lab, pages)
+    items, summary = crawl(lab, site, "--documents", "--changes", "--concurrency=1")
     assert not any(path.startswith("/topic") for path in items)
     assert left_out(summary)["return addresses /*?from"] >= 20
+    site.requests.clear()
+    assert crawl(lab, site, "--documents", "--changes")[0] == {}
+    assert sum(path.startswith("/topic") for path in site.paths) <= 2
