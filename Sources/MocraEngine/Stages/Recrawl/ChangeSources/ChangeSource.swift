@@ -38,6 +38,7 @@ struct SourcePosition: Sendable {
     var lastID: Int = 0
     /// The highest version of an entry, if versions are times.
     var lastEdit: Int64 = 0
+    var former: FormerPosition?
 }
 
 /// One reading of a change source: its requests, and what they have found.

@@ -41,7 +41,7 @@ struct MediaWikiSource: ChangeSource {
             ("rctype", "edit|new|log"), ("rcprop", "title|timestamp|ids|loginfo"), ("rclimit", "500"),
         ]
         var continuation: [(name: String, value: String)] = []
-        var oldest: Int = .max
+        var reachesBack: Bool = reading.since == nil
         var titles: Set<String> = []
         repeat {
             let root = try await reading.get(api.href, parameters + continuation).root
@@ -49,12 +49,12 @@ struct MediaWikiSource: ChangeSource {
                 let articlePath = root["query"]?["general"]?["articlepath"]?.text
             else { throw root["error"] == nil ? SourceFault.malformed : SourceFault("reports an error") }
             for change in changes.elements {
-                oldest = min(oldest, try add(change, at: articlePath, on: api, &titles, to: &reading))
+                if try !add(change, at: articlePath, on: api, &titles, to: &reading) { reachesBack = true }
             }
             continuation = root["continue"]?["rccontinue"].map { [("rccontinue", $0.text)] } ?? []
-        } while !continuation.isEmpty && oldest > reading.since?.lastID ?? .max
+        } while !continuation.isEmpty && !reachesBack
         // The oldest changes get pruned, so only one that the last pass has seen shows that none is missing.
-        guard oldest <= reading.since?.lastID ?? .max else {
+        guard reachesBack else {
             throw SourceFault("does not reach back to the last pass")
         }
         let sorted = titles.sorted()
@@ -89,17 +89,19 @@ struct MediaWikiSource: ChangeSource {
         } while !continuation.isEmpty
     }
 
-    /// Returns the change's id.
+    /// Returns whether the change came after the last complete pass.
     ///
     /// - Parameter titles: Gains the titles that no complete pass has seen changed.
     private func add(
         _ change: JSONNode, at articlePath: String, on api: WebURL, _ titles: inout Set<String>,
         to reading: inout SourceReading
-    ) throws(SourceFault) -> Int {
+    ) throws(SourceFault) -> Bool {
         guard let id = change["rcid"]?.int else { throw .malformed }
         let lastID = max(id, reading.position?.lastID ?? 0)
         reading.position?.lastID = lastID
-        let isRecent = id > reading.since?.lastID ?? .max
+        let time = change["timestamp"].flatMap { WallClockInstant(archived: $0.text) }?.milliseconds ?? .max
+        let isRecent =
+            reading.since?.former?.isNews("\(id)", at: time) ?? (id > reading.since?.lastID ?? .max)
         let revision = change["type"]?.text == "log" ? 0 : change["revid"]?.int ?? 0
         if revision > 0, let title = change["title"]?.text {
             let subject = SourceReading.subject(title.replacing(" ", with: "_"))
@@ -108,7 +110,7 @@ struct MediaWikiSource: ChangeSource {
                 reading.versions[subject]
                 ?? SourceReading.Version(number: Int64(revision), isRecent: isRecent)
         }
-        guard isRecent else { return id }
+        guard isRecent else { return false }
         let exists =
             change["type"]?.text != "log" || Self.creatingActions.contains(change["logaction"]?.text ?? "")
         let target = change["logtype"]?.text == "move" ? change["logparams"] : nil
@@ -129,7 +131,7 @@ struct MediaWikiSource: ChangeSource {
             reading.entries.append(
                 SourceReading.Entry(subject: subject, url: url, group: group, isNominated: true))
         }
-        return id
+        return true
     }
 
     /// A new page is always wanted in the project's, the files', the help and a wiki's own namespaces. In

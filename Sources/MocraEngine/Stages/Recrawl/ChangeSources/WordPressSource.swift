@@ -69,10 +69,13 @@ struct WordPressSource: ChangeSource {
         reading.position?.lastID = lastID
         reading.noteEdit(at: modified)
         let subject = SourceReading.subject("\(id)")
-        let lastEdit = reading.since?.lastEdit ?? .max
-        reading.versions[subject] = SourceReading.Version(number: modified, isRecent: modified > lastEdit)
-        let isNews =
-            max(modified, Self.time(post["date_gmt"]) ?? 0) > lastEdit || id > reading.since?.lastID ?? .max
+        let (lastEdit, latest) = (
+            reading.since?.lastEdit ?? .max, max(modified, Self.time(post["date_gmt"]) ?? 0)
+        )
+        let former: Bool? = reading.since?.former?.isNews("\(id) \(modified)", at: latest)
+        reading.versions[subject] = SourceReading.Version(
+            number: modified, isRecent: former ?? (modified > lastEdit))
+        let isNews = former ?? (latest > lastEdit) || id > reading.since?.lastID ?? .max
         // Most attachments have a page to which nothing links.
         reading.entries.append(
             SourceReading.Entry(subject: subject, url: url, isNominated: isNews && route != "media"))

@@ -54,11 +54,15 @@ struct SourceRow: HistoryRow, Sendable {
         writer.signed(passStamp)
         writer.byte(skipsPages ? 1 : 0)
         for position in [position, next] {
-            writer.byte(position == nil ? 0 : 2)
+            writer.byte(position == nil ? 0 : position?.former == nil ? 2 : 1)
             guard let position else { continue }
             writer.signed(position.time)
             writer.number(position.lastID)
-            writer.signed(position.lastEdit)
+            if let former = position.former {
+                former.write(to: &writer)
+            } else {
+                writer.signed(position.lastEdit)
+            }
         }
     }
 
@@ -69,9 +73,7 @@ struct SourceRow: HistoryRow, Sendable {
         guard format == 1 else {
             return SourcePosition(time: time, lastID: lastID, lastEdit: try reader.signed())
         }
-        // Version 0.8.0 knew no versions, so a full pass follows.
-        for _ in 0..<(try reader.count()) { _ = try reader.sortable64() }
-        return nil
+        return SourcePosition(time: time, lastID: lastID, former: try FormerPosition(&reader, time: time))
     }
 }
 
