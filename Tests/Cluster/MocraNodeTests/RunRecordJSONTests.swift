@@ -39,6 +39,7 @@ struct RunRecordJSONTests {
         record.figures.duplicates = 6
         record.isStopped = true
         record.usedMs = 7
+        record.pass = JobPass(submitted: "a", after: fresh, at: .now())
         record.figures.bottleneck = "cpu"
         record.figures.rules = [.uncounted]
         record.figures.activity = RunActivity(NodePulse.Run(modules: "m", account: "", sinkNames: []))
