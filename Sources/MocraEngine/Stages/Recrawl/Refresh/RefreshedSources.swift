@@ -29,8 +29,9 @@ struct RefreshedSources: Sendable {
     func skip(_ page: PageRow, _ id: HistoryKeys.ID, isLink: Bool, _ pass: HistoryPass) -> Bool {
         guard page.coverage == nil else { return vouch(for: page, id, pass) }
         guard isLink, !pass.plan.isFull else { return false }
-        let isView =
-            page.hasContent && page.itemCount == 0 && page.goneSince == 0 && !page.revisit.isAnnounced
+        // A page's redirect has no item if it only leads a guest to a login.
+        let isRead = page.hasContent || page.readAt != 0 && page.step == SitePage.key.name
+        let isView = isRead && page.itemCount == 0 && page.goneSince == 0 && !page.revisit.isAnnounced
         return isView && Self.isSettled(page, pass) || vouch(for: page, id, pass)
     }
 
