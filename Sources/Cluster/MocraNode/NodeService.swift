@@ -172,13 +172,7 @@ public final class NodeService: Service {
         let opening = Task { await self.open(manager, cluster?.control ?? manager, warmup, health) }
         backups?.start()
         let uploads = CancelledUploads.start(manager)
-        let keeper = configuration.jobs.isEnabled ? JobListKeeper(manager, cluster, gate.runIndex) : nil
-        let keeping = Task<Void, Never> {
-            guard let keeper else { return }
-            async let scheduling: Void = JobSchedules(manager, cluster, gate).run()
-            await keeper.run()
-            await scheduling
-        }
+        let keeping = keepJobs(manager, cluster, gate)
         let reason = await waitForEnd()
         for task in [keeping, opening, uploads] { task.cancel() }
         health.enter(.stopping)
@@ -202,6 +196,19 @@ public final class NodeService: Service {
         await manager.records.flush()
         await traces.finish()
         if case .failed(let error) = reason { throw error }
+    }
+
+    /// Looks after the lists and the schedules of jobs, until it is cancelled.
+    private func keepJobs(_ manager: RunManager, _ cluster: ClusterMember?, _ gate: AccountGate)
+        -> Task<Void, Never>
+    {
+        let keeper = configuration.jobs.isEnabled ? JobListKeeper(manager, cluster, gate.runIndex) : nil
+        return Task {
+            guard let keeper else { return }
+            async let scheduling: Void = JobSchedules(manager, cluster, gate).run()
+            await keeper.run()
+            await scheduling
+        }
     }
 
     private static func monitor(_ pulse: NodePulse, _ outages: OutageLog) async {

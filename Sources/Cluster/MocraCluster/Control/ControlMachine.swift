@@ -59,6 +59,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
 
     mutating func takeChangedRuns() -> Set<String> { runs.takeChanged() }
 
+    // tidy: longer than 70 lines because it is one switch over all commands.
     private mutating func perform(_ command: ControlCommand) -> ControlResult {
         switch command {
         case .renew(let member, let profile, let acceptsRuns, let wallClockMs):

@@ -103,6 +103,14 @@ struct HistoryOpening {
             writer: tableWriter(of: module, restoredAtMs: incarnation?.restoredAtMs ?? 0))
         pass.isFirst = lastStamp == 0 && pass.revisits == nil
         pass.filesByTime = pass.revisits != nil && context.isShard && options.history.commandVersion < 10
+        applyRules(of: module, to: &pass, lacksFiles: coverage.lacksFiles)
+        try await PassPlanner(context: context, store: runStore, options: options)
+            .plan(&pass, isBehind: coverage.isBehind)
+        return pass
+    }
+
+    /// Tells the pass which links and pages this run wants.
+    private func applyRules(of module: CompiledModule, to pass: inout HistoryPass, lacksFiles: Bool) {
         pass.actionRule = actionRule(of: module)
         if module.listsPages { pass.actionLinks = context.actionLinks }
         if let index = context.modules.firstIndex(where: { $0 === module }) {
@@ -110,14 +118,10 @@ struct HistoryOpening {
             pass.keepsTexts = context.dropsCopies(module: index)
         }
         pass.markdown = options.outputDirectories.first.map(MarkdownDirectory.init)
-        pass.needsAllPages =
-            pass.wantsDocuments && (coverage.lacksFiles || module.changes?.writesUnchanged == true)
+        pass.needsAllPages = pass.wantsDocuments && (lacksFiles || module.changes?.writesUnchanged == true)
         let profile = configuration.frontier.profile
         pass.linkScope =
             "\(pass.scope) \(pass.actionRule) \(module.scope.definition) \(profile)"[...].stableHash
-        try await PassPlanner(context: context, store: runStore, options: options)
-            .plan(&pass, isBehind: coverage.isBehind)
-        return pass
     }
 
     private func actionRule(of module: CompiledModule) -> UInt64 {

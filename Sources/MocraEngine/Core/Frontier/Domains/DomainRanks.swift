@@ -71,7 +71,11 @@ package struct DomainRanks: Sendable, Equatable {
     /// The meta row with the `digest` of the ranks that the modules had at the last start.
     static let digestKey: [UInt8] = Array("rank_digest".utf8)
 
-    var digest: [UInt8] { LogRow.key(URLFingerprint(encoded.span).low) }
+    var digest: [UInt8] {
+        var writer = RowWriter(capacity: 8)
+        writer.sortable(URLFingerprint(encoded.span).low)
+        return writer.bytes
+    }
 
     /// Nil if the run has no ranks.
     package init?(in store: any Store) throws(StoreError) {
