@@ -97,7 +97,7 @@ struct ConfigurationTests {
     @Test func `each expected configuration key is declared once, and no other`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
-        #expect(names.count == 204)
+        #expect(names.count == 205)
     }
 
     @Test(arguments: [("8Mbit", 1_000_000), ("1.5Mbit", 187_500), ("0.5MB", 500_000), ("1.2.3MB", nil)])

@@ -29,7 +29,7 @@ import Testing
         #expect(
             Self.names { $0.job == .any } == [
                 "frontier.strategy", "frontier.canonicalize", "frontier.strip_session_ids",
-                "frontier.merge_mirrors", "frontier.documents",
+                "frontier.merge_mirrors", "frontier.documents", "frontier.refresh_share",
                 "frontier.one_hop", "download_config.warc_bodies", "download_config.warc_languages",
                 "download_config.enable_session", "csv.escape_formulas", "crawler.allow_empty",
             ])
