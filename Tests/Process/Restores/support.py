@@ -46,11 +46,15 @@ def restore(lab: Lab, node: Node, *source: Any) -> str:
 
 @contextlib.contextmanager
 def stalled(shop: Shop, after: int) -> Iterator[threading.Event]:
-    """The shop serves this many more requests. The next sets the event, and waits for the block's end."""
-    reached, released, end = threading.Event(), threading.Event(), len(shop.log) + after
+    """The shop serves this many more pages. The next sets the event, and waits for the block's end.
 
-    def hold(_: str) -> None:
-        if len(shop.log) >= end:
+    Its products differ only in digits, so a crawl fetches one of them twice. That is still one page.
+    """
+    reached, released, start = threading.Event(), threading.Event(), len(shop.log)
+
+    def hold(path: str) -> None:
+        served = {entry[0] for entry in shop.log[start:]}
+        if len(served) >= after and path not in served:
             reached.set()
             released.wait()
 
