@@ -48,13 +48,13 @@ def restore(lab: Lab, node: Node, *source: Any) -> str:
 def stalled(shop: Shop, after: int) -> Iterator[threading.Event]:
     """The shop serves this many more pages. The next sets the event, and waits for the block's end.
 
-    Its products differ only in digits, so a crawl fetches one of them twice. That is still one page.
+    Its products differ only in digits, so a crawl sends test requests. Those are served, and not counted.
     """
     reached, released, start = threading.Event(), threading.Event(), len(shop.log)
 
     def hold(path: str) -> None:
-        served = {entry[0] for entry in shop.log[start:]}
-        if len(served) >= after and path not in served:
+        served = {entry[0] for entry in shop.log[start:] if shop.content(entry[0])}
+        if len(served) >= after and path not in served and shop.content(path):
             reached.set()
             released.wait()
 
