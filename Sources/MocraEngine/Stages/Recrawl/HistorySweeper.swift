@@ -80,6 +80,7 @@ struct HistorySweeper: Sendable {
     func audit() async throws {
         let minMs = pass.machine.minMs
         var waitMs = minMs
+        var lastTookMs: Int = 0
         // A confirmation is for what has gone so far, not for later outages.
         var confirms = recrawl.confirmsRemovals
         while !pass.isPartial {
@@ -88,8 +89,9 @@ struct HistorySweeper: Sendable {
             try await releaseHeldChanges(heldUntil: pass.now - minMs)
             try await OrphanSweeper(self)?.find()
             try await remove(isComplete: true, confirms: exchange(&confirms, with: false))
-            // A large history gets at most 2 % of a core.
-            waitMs = max(minMs, 50 * Int64(startedAt.milliseconds(to: .now())))
+            // A large history gets about 2 % of a core. One audit that waited for a busy disk shows no size.
+            let tookMs = Int(startedAt.milliseconds(to: .now()))
+            waitMs = max(minMs, 50 * Int64(min(tookMs, exchange(&lastTookMs, with: tookMs))))
         }
     }
 

@@ -47,7 +47,11 @@ struct MediaWikiSource: ChangeSource {
             let root = try await reading.get(api.href, parameters + continuation).root
             guard let changes = root["query"]?["recentchanges"], changes.kind == .array,
                 let articlePath = root["query"]?["general"]?["articlepath"]?.text
-            else { throw root["error"] == nil ? SourceFault.malformed : SourceFault("reports an error") }
+            else {
+                // Without a change's id it marks no place in the list, and the next pass would be full too.
+                if reading.position?.lastID == 0 { reading.position = nil }
+                throw root["error"] == nil ? SourceFault.malformed : SourceFault("reports an error")
+            }
             for change in changes.elements {
                 if try !add(change, at: articlePath, on: api, &titles, to: &reading) { reachesBack = true }
             }
