@@ -81,8 +81,8 @@ final class EngineWeb {
 
     private static func configuration(port: UInt16) -> String {
         let listens = (1...hostsMax).map { "listen 127.0.1.\($0):\(port) backlog=4096;" }
-        // nginx prefers a regular expression to a prefix location, so paths at the last depth get the leaf
-        // page.
+        // nginx takes the first expression that matches, so paths at the last depth get the leaf page. Other
+        // URLs get 404, or a crawl would take the equal pages for missing ones.
         let leaves = (1...depthMax).map { depth in
             "location ~ \"^/1k/\(depth)/([0-9]/){\(depth)}$\" { try_files /leaf.html =404; }"
         }
@@ -91,8 +91,9 @@ final class EngineWeb {
             server {
                 \(listens.joined(separator: "\n    "))
                 \(leaves.joined(separator: "\n    "))
-                location /1k/ { try_files /1k.html =404; }
-                location / { try_files /32k.html =404; }
+                location ~ "^/1k/([0-9]+/)*$" { try_files /1k.html =404; }
+                location ~ "^/(32k/)?([0-9]+/)*$" { try_files /32k.html =404; }
+                location / { return 404; }
             }
             """
     }
