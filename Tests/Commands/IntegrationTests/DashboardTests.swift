@@ -36,7 +36,7 @@ struct DashboardTests {
         let run = try await node.dispatch("titles")
         #expect(try await node.completes(run), "\(node.process.standardError)")
         let summary = try await node.mocra("runs", run).standardOutput
-        for text in ["1 dead letter, 1 warning", "note     out_of_scope (1)"] {
+        for text in ["1 dead letter\n", "note     out_of_scope (1)"] {
             #expect(summary.contains(text), "\(summary)")
         }
         #expect(node.process.standardError.contains("warning run \(run): out_of_scope"))

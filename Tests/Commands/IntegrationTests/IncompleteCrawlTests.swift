@@ -144,7 +144,8 @@ struct IncompleteCrawlTests {
             return request.number(after: "/p/").map { $0 % 8 == 0 ? .sitePage("\($0)") : .response(403) }
         }
         let run = try await crawl.start()
-        expectEnded(run.process, ExitCode.done)
-        #expect(run.items.count == 41 && run.codes == [])
+        // They are most of its pages, which is a loss, but none becomes a dead letter.
+        expectEnded(run.process, ExitCode.deadLetters)
+        #expect(run.items.count == 41 && run.codes == ["pages_lost"])
     }
 }

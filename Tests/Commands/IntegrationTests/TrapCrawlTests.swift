@@ -54,7 +54,7 @@ struct TrapCrawlTests {
         let crawl = try ResumableCrawl { .sitePage("login", links: ["/login?next=\($0.target)\($0.target)"]) }
         let run = try await crawl.start(["--no-state"])
         expectEnded(run.process, ExitCode.done)
-        #expect(run.codes == ["growing_url"])
+        #expect(run.codes == ["growing_url", "same_result"])
     }
 
     @Test("Two URL patterns that link to each other endlessly are cut off as a trap")
