@@ -50,11 +50,16 @@ private func check(html: UnsafeBufferPointer<UInt8>) {
         for node in 1..<Node(tree.count) where !tree[node].isText {
             precondition(
                 tree[node].isHTMLElement && ![.script, .style, .iframe, .form].contains(tree[node].tag))
-            var attribute = tree.attributes(of: node)
-            while attribute.advance() {
-                switch attribute.name {
+            // The tree's index has only the names that it knows, so this reads the markup itself.
+            var rest = tree.base.pointee.nodes[Int(node)].attributes
+            var attribute = mocra_html_attribute()
+            while rest.start < rest.end,
+                mocra_html_attribute_next(html.baseAddress, &rest.start, rest.end, &attribute)
+            {
+                switch tree.source(attribute.name) {
                 case "href", "src":
-                    precondition(!attribute.value.trimmed().hasPrefix(anyOf: ["javascript:", "data:"]))
+                    let value = tree.source(attribute.value).trimmed()
+                    precondition(!value.hasPrefix(anyOf: ["javascript:", "data:"]))
                 case "alt", "title", "class", "start", "type", "reversed", "value", "colspan", "rowspan":
                     break
                 default: preconditionFailure("an attribute that is not on the list")
