@@ -108,7 +108,7 @@ struct SteeredCrawl: ParsableArguments {
         try order.rank(all, visit)
     }
 
-    /// A job's name stands for its last whole pass here, since each pass counts its votes anew.
+    /// A job's name stands for its last whole pass here, since each pass recounts its votes.
     private func exportedID(_ run: String?) async throws -> String {
         let given = try await id(run)
         let latest = try await node.ask("/runs/\(given)")

@@ -37,7 +37,7 @@ struct CopyRelease {
 
     init(_ rules: CopyRules) { self.rules = rules }
 
-    /// Whether so many pages, with items of this size, are enough for one release.
+    /// Whether this many pages, with items of this size, are enough for one release.
     static func isFull(_ count: Int, bytes: Int) -> Bool { count >= 64 || bytes >= 4 << 20 }
 
     mutating func keeps(_ page: HeldCopy) throws(StoreError) -> Bool {

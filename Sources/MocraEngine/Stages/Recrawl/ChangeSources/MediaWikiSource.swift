@@ -5,7 +5,7 @@ import MocraFastPath
 /// Source: https://www.mediawiki.org/wiki/API:RecentChanges
 struct MediaWikiSource: ChangeSource {
     private static let categoryNamespace: Int = 14
-    /// The API takes 50 titles at once, but so many could exceed a server's limit on a URL.
+    /// The API takes 50 titles at once, but 50 could exceed a server's limit on a URL.
     private static let titlesMax: Int = 20
     /// The kinds of log entry after which their page exists.
     private static let creatingActions: Set<String> = ["restore", "upload", "interwiki"]

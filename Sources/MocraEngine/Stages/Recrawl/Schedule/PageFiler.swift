@@ -76,7 +76,7 @@ struct PageFiler {
         if site.witness == id.hash { site.witness = nil }
     }
 
-    /// Takes its domain's present weight. Each run counts the votes anew, so a higher one only fades.
+    /// Takes its domain's present weight. Each run recounts the votes, so a higher one only fades.
     mutating func weigh(_ weight: Double?) {
         let earlier = stored == nil ? 0 : site.rates.weight * (site.stamp == pass.stamp ? 1 : 0.8)
         site.rates.weight = weight.map { max($0, earlier) } ?? site.rates.weight

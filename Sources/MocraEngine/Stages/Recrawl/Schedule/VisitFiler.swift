@@ -68,7 +68,7 @@ struct VisitFiler {
         }
         if isRead, page.hasContent, !isMissing {
             if !page.request.isEmpty, visit.isFetched { filer.site.witness = id.hash }
-            // A request that was under way when a page went missing may be from before an outage.
+            // A request that was in flight when a page went missing may be from before an outage.
             let ageMs = Int64(visit.startedAt.milliseconds(to: .now()))
             let isLater = ageMs < abs(WallClockInstant.now().milliseconds - filer.site.missedAt)
             if filer.site.awaitsWitness { rows.hasNewDuePages = true }
