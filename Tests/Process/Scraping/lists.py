@@ -138,7 +138,11 @@ class Pagination(Case):
                 return reply if request.query.get("page") == "3" else linked(request)
 
             run = self.scrape(self.site(answer), LIST + 'paginate = "css:a.next"')
-            self.check(run, "text", ALL[:10], ["pagination_failed"])
+            # A list may also end with a missing or an empty page.
+            if reply.status == 403:
+                self.check(run, "text", ALL[:10], ["pages_lost", "pagination_failed"], code=3)
+            else:
+                self.check(run, "text", ALL[:10], ["pagination_failed"])
 
     def test_next_page_disallowed_by_robots(self):
         site = self.site(linked, robots="User-agent: *\nDisallow: /?page=")
