@@ -36,8 +36,10 @@ import Testing
     @Test func `a number that a second response repeats is no support number`() throws {
         let other = try likeness("Part 11111, request 50001")
         let page = try likeness("Part 22222, request 50002")
-        #expect(try !page.hasSupportNumbers(unlike: other, again: likeness("Part 22222, request 50003")))
-        #expect(try page.hasSupportNumbers(unlike: other, again: likeness("Part 33333, request 50003")))
+        #expect(try page.figures(unlike: other, again: likeness("Part 22222, request 50003")) == .long)
+        #expect(try page.figures(unlike: other, again: likeness("Part 33333, request 50003")) == .absent)
+        let (cheap, dear) = (try likeness("Costs 5, request 50001"), try likeness("Costs 9, request 50002"))
+        #expect(try cheap.figures(unlike: dear, again: likeness("Costs 5, request 50003")) == .short)
     }
 
     @Test func `any markup is read, and its likeness survives storage`() throws {

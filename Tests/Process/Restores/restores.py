@@ -48,16 +48,8 @@ def urls(data: bytes) -> list[str]:
     return [json.loads(line)["url"] for line in data.splitlines()]
 
 
-class NamedShop(Shop):
-    """Its pages differ in a word too. Short ones that differ only in numbers give `same_result`."""
-
-    def content(self, path: str) -> str | None:
-        text, name = super().content(path), path.translate(str.maketrans("0123456789/", "abcdefghijk"))
-        return text and f"{text}<p>We call it {name}.</p>"
-
-
 def test_a_restored_node_leaves_earlier_files_and_parts_alone(lab: Lab) -> None:
-    store, shop, out = moto(), NamedShop(lab, 16), lab.directory / "out"
+    store, shop, out = moto(), Shop(lab, 16), lab.directory / "out"
     bucket, pages = store.bucket(), shop.pages()
     sinks: list[Config] = [
         {"type": kind, "path": out / f"{{run}}.{kind}"} for kind in ("jsonl", "csv", "warc")

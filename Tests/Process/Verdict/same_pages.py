@@ -163,6 +163,32 @@ def test_pages_that_differ_in_real_figures_cost_one_request_and_others_none(lab)
     assert site.extra_requests(crawl(lab, site, "--strict", *ONE_AT_A_TIME)[0]) == 0
 
 
+@pytest.mark.parametrize("has_any_number", [False, True])
+def test_short_figures_beside_a_support_number_make_real_pages(lab, has_any_number):
+    numbers = itertools.count(7_000_000)
+
+    def gauge(path):
+        number = int(path[1:]) if path[1:].isdigit() else 0
+        text = f"<title>Level</title><p>The gauge reads {number * 7}. Request {next(numbers)}."
+        return Reply(text) if number or has_any_number else None
+
+    site = Scripted(lab, {"/": links(*(f"/{number}" for number in range(1, 30)))}, gauge)
+    items, summary = crawl(lab, site, "--strict")
+    assert not errors(items) and site.extra_requests(items) == 2 and not summary["warnings"]
+
+
+def test_a_clock_on_the_page_for_missing_urls_is_no_figure(lab):
+    """Its minute changes once, between the first two such pages."""
+    numbers = itertools.count(7_000_000)
+
+    def answer(path):
+        number = next(numbers)
+        return Reply(f"<title>Oops</title><p>Nothing here at 9:{10 + (number > 7_000_000)}. Quote {number}.")
+
+    crawl(lab, Scripted(lab, topics(*DEAD), answer), *ONE_AT_A_TIME)
+    assert kept_junk(lab) == 1
+
+
 @pytest.mark.parametrize(("count", "warned"), [(6, None), (12, 12)])
 def test_real_pages_with_one_short_text_are_a_possible_loss_only_if_they_are_most(lab, count, warned):
     gone = {

@@ -18,11 +18,21 @@ struct PageLikeness: Sendable, Equatable {
         /// A hash of each other word, which is odd for a long one. The last also covers all later ones.
         var numbers: [UInt32] = []
 
-        /// The positions of the long numbers in which it differs from a digest of the same words.
-        fileprivate func longNumbers(unlike other: Digest) -> [Int] {
+        /// The positions of the numbers in which it differs from a digest of the same words.
+        fileprivate func positions(unlike other: Digest) -> [Int] {
             guard words == other.words, numbers.count == other.numbers.count else { return [] }
-            return numbers.indices.filter { numbers[$0] != other.numbers[$0] && numbers[$0] & 1 == 1 }
+            return numbers.indices.filter { numbers[$0] != other.numbers[$0] }
         }
+
+        fileprivate func isLong(_ position: Int) -> Bool { numbers[position] & 1 == 1 }
+    }
+
+    /// The numbers in which two URLs' pages differ, and which do not change with each request.
+    enum Figures: Sendable {
+        case absent
+        /// Such as a price. By chance it may also be the number of the server that has answered.
+        case short
+        case long
     }
 
     /// A number with this many characters may identify a request.
@@ -66,16 +76,16 @@ struct PageLikeness: Sendable, Equatable {
     func relation(to other: PageLikeness) -> Relation {
         if plain == other.plain || echoless == other.echoless { return .same }
         let isNumbered: Bool =
-            isShort && other.isShort && !echoless.longNumbers(unlike: other.echoless).isEmpty
+            isShort && other.isShort
+            && echoless.positions(unlike: other.echoless).contains(where: echoless.isLong)
         return isNumbered ? .apartFromNumbers : .different
     }
 
-    /// Whether the long numbers in which it differs from another page also change with each request.
-    ///
     /// - Parameter again: That of a second response from the same URL.
-    func hasSupportNumbers(unlike other: PageLikeness, again: PageLikeness) -> Bool {
-        Set(echoless.longNumbers(unlike: again.echoless))
-            .isSuperset(of: echoless.longNumbers(unlike: other.echoless))
+    func figures(unlike other: PageLikeness, again: PageLikeness) -> Figures {
+        let steady: Set<Int> = Set(echoless.positions(unlike: other.echoless))
+            .subtracting(echoless.positions(unlike: again.echoless))
+        return steady.isEmpty ? .absent : steady.contains(where: echoless.isLong) ? .long : .short
     }
 
     /// The ways in which a page may name a URL of its own host.

@@ -35,6 +35,8 @@ struct SamePageMachine: Sendable {
         var shortcuts: Shortcut
         /// False if only its outline is known to match.
         var isCompared: Bool = true
+        /// It is not stored.
+        var id: RequestID?
     }
 
     struct Group: Sendable {

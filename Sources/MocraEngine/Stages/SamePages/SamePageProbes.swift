@@ -4,6 +4,7 @@ import MocraFastPath
 struct SamePageProbes {
     typealias Group = SamePageMachine.Group
     typealias Answer = SamePageMachine.Evidence.Answer
+    typealias Figures = PageLikeness.Figures
 
     static let bodyBytesMax: Int = 512 << 10
     /// Where the common frameworks put what their scripts build.
@@ -28,13 +29,14 @@ struct SamePageProbes {
         _ group: inout Group, _ likeness: PageLikeness, known: PendingRequest?, reporting: inout [UInt64]
     ) async {
         if likeness.relation(to: group.likeness) == .apartFromNumbers, !group.ignoresNumbers {
-            guard let again = await fetch(attempt.entry.payload), again.isSuccess else { return }
-            group.ignoresNumbers = likeness.hasSupportNumbers(
-                unlike: group.likeness, again: PageLikeness(again))
-            guard group.ignoresNumbers else {
-                // They differ in real figures.
-                group.likeness.isNotice = false
-                group.finding = .real
+            guard let figures = await findFigures(group, likeness) else { return }
+            group.ignoresNumbers = figures != .long
+            if figures != .absent {
+                // Such pages are never missing, and no notices unless they have replaced a known page.
+                let isStandIn: Bool =
+                    if figures == .short { await askAgain(known, group) == .same } else { false }
+                group.finding = isStandIn ? .standIn : .real
+                if !isStandIn { group.likeness.isNotice = false }
                 return
             }
         }
@@ -60,6 +62,14 @@ struct SamePageProbes {
             group.finding = .throughoutFolder
             return
         }
+    }
+
+    /// Fetches a page again: the earlier one if it is known, because a clock on it has then moved on too.
+    private mutating func findFigures(_ group: Group, _ likeness: PageLikeness) async -> Figures? {
+        let earlier: PendingRequest? = group.members.first(where: \.isCompared)?.ended.page
+        guard let again = await fetch(earlier ?? attempt.entry.payload), again.isSuccess else { return nil }
+        let (own, other) = earlier == nil ? (likeness, group.likeness) : (group.likeness, likeness)
+        return own.figures(unlike: other, again: PageLikeness(again))
     }
 
     /// What a page that had other content gives now. Without a known one, the candidate's parent or the root

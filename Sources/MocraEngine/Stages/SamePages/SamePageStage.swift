@@ -48,6 +48,8 @@ final class SamePageStage: ResponseStage, VerdictStage {
     private var hosts: RecentTable<Host> = RecentTable(generationMax: 4_096)
     private var sightings: Sightings = Sightings()
     private var candidates: PageNotes<Candidate> = PageNotes()
+    /// For the pages whose steps may still be running when a later page's tests disprove them.
+    private var overtaken: PageNotes<DisprovedPages> = PageNotes()
 
     init(_ feature: SamePages) {
         self.feature = feature
@@ -68,7 +70,7 @@ final class SamePageStage: ResponseStage, VerdictStage {
         let host: Host = hosts.update(name, default: Host(feature.machine(of: name))) { $0 }
         let outline = SamePageMachine.Outline(
             title: PageLikeness.titleKey(of: response), bytes: response.bodyBytes)
-        let member = Member(ended: EndedPage(attempt), shortcuts: shortcuts)
+        let member = Member(ended: EndedPage(attempt), shortcuts: shortcuts, id: attempt.id)
         let key: UInt64 = Sightings.key(outline, host: name)
         let isSecond: Bool = sightings.saw(response, member, key: key)
         // A stop must not forget a page that a shortcut may have spoiled.
@@ -155,6 +157,7 @@ final class SamePageStage: ResponseStage, VerdictStage {
     }
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        if let own = overtaken[attempt.id] { attempt.notes[.disprovedPages] = own }
         // The first such page has led to the links that do not depend on its URL.
         if attempt.notes[flag: .isEverywhere], modules[attempt.module].has(.followsPageLinks) {
             attempt.output = attempt.output.replacing(requests: [], keepsLinks: false)
@@ -189,7 +192,8 @@ final class SamePageStage: ResponseStage, VerdictStage {
         }
         if group.finding == .everywhere, known != nil { group.finding = .untested }
         guard group.finding == .untested else { return nil }
-        let member = Member(ended: EndedPage(attempt), shortcuts: attempt.notes[.shortcutsTaken] ?? [])
+        let member = Member(
+            ended: EndedPage(attempt), shortcuts: attempt.notes[.shortcutsTaken] ?? [], id: attempt.id)
         let isShell: Bool = SamePageProbes.isShell(response)
         group.count += 1
         if group.count > 1, !isShell, page.likeness.relation(to: group.likeness) == .same,
@@ -197,6 +201,10 @@ final class SamePageStage: ResponseStage, VerdictStage {
                 collapseInto: group.id, of: group.members.map { ($0.ended, $0.shortcuts) }, &response, attempt
             )
         {
+            if case .putBack = verdict { return verdict }
+            // The earlier pages are fetched again now, which the next one must not ask for a second time.
+            for index in group.members.indices { group.members[index].shortcuts = [] }
+            host.machine.put(group)
             return verdict
         }
         if isShell || !modules[attempt.module].has(.testsSamePages) {
@@ -253,9 +261,13 @@ final class SamePageStage: ResponseStage, VerdictStage {
         case .missing, .standIn, .gate:
             let others: [Member] = members.filter { !isOwner($0.ended.page, of: group) }
             guard let first = others.first?.ended else { return }
-            let pages: [EndedPage] = others.filter(\.isCompared).map(\.ended)
+            let (compared, areMissing) = (others.filter(\.isCompared), group.finding == .missing)
             attempt.notes[.disprovedPages] = DisprovedPages(
-                pages: pages, areMissing: group.finding == .missing)
+                pages: compared.map(\.ended), areMissing: areMissing)
+            for member in compared {
+                guard let id = member.id else { continue }
+                overtaken[id] = DisprovedPages(pages: [member.ended], areMissing: areMissing)
+            }
             let kind: String = group.finding == .missing ? "its page for missing URLs" : "a stand-in"
             let warning = CrawlWarning(
                 "same_result", subject: String(attempt.url.host),

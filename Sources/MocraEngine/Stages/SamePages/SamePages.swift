@@ -65,7 +65,7 @@ struct DisprovedPages: Sendable {
 }
 
 extension Note<DisprovedPages> {
-    /// Set for the page whose tests have shown it.
+    /// Set for the page whose tests have shown it, and for one of those pages that ends only afterwards.
     static let disprovedPages: Note = Note()
 }
 
