@@ -345,6 +345,13 @@ def test_an_area_is_open_to_a_seed_inside_it_and_to_a_pattern(lab, way):
     assert "settings or administration" in done.stderr
 
 
+def test_the_pages_that_change_an_accounts_address_or_delete_it_are_settings(lab):
+    read = {"/accounts/orders/", "/help/email/", "/user-profile/"}
+    site = site_of(lab, dict.fromkeys((*read, "/accounts/email/", "/user-profile/delete"), ("Page", "")))
+    run(lab, "crawl", site.url, *MEMBER, *FAST)
+    assert fetched(site) == read
+
+
 def test_settings_deep_in_a_site_are_told_from_a_chapter_by_their_form(lab):
     site = site_of(lab, dict.fromkeys(("/ann/repo/settings", "/advanced/settings"), ("Settings", "")))
     form = '<form method="post"><input name="mail"></form>'

@@ -8,8 +8,10 @@ struct AccountArea {
     /// These are areas wherever they occur.
     private static let applicationPaths: Set<String> = ["wpadmin", "admincp", "modcp", "specialpreferences"]
     /// These are areas directly below an account.
-    private static let secrets: Set<String> = ["security", "tokens", "apikey", "apikeys"]
-    private static let ownAccount: Set<String> = ["my", "me", "myaccount", "profile", "member", "u"]
+    private static let secrets: Set<String> = ["security", "tokens", "apikey", "apikeys", "email", "delete"]
+    private static let ownAccount: Set<String> = [
+        "my", "me", "myaccount", "profile", "userprofile", "member", "u",
+    ]
 
     private static let fields = HTMLSelector(
         literal:
