@@ -4,7 +4,7 @@ import json
 from urllib.parse import quote
 
 import pytest
-from Content.sites import FAST, Lab, Site, crawl, read_items, redirect, run
+from Content.sites import FAST, Lab, Reply, Site, crawl, read_items, redirect, run
 from Documents.shops import document, plain_pages, prose, shop
 from Documents.wikis import left_out
 from Jobs.support import Fleet, run_of
@@ -140,6 +140,14 @@ def test_urls_that_differ_in_a_return_address_are_one(lab: Lab, flag: str) -> No
     assert set(items) == {"/", *TOPICS, "/enter?next=/"}
     assert sum(path.startswith("/enter") for path in site.paths) <= 12
     assert left_out(summary)["return addresses /*?next"] >= 30
+
+
+def test_a_login_behind_a_redirect_is_no_new_page_of_the_next_pass(lab: Lab) -> None:
+    form = Reply("<title>Log in</title><form method=post><input name=user><input type=password name=key>")
+    pages = {"/staff/": redirect("/login/?next=/staff/"), "/login/?next=/staff/": form}
+    site = Site(lab, pages | {"/": document("Home", prose(0), {"/staff/": "Staff"})})
+    assert set(crawl(lab, site, "--documents", "--changes")[0]) == {"/"}
+    assert crawl(lab, site, "--documents", "--changes")[0] == {}
 
 
 def test_pages_about_the_linking_page_are_all_fetched(lab: Lab) -> None:

@@ -11,8 +11,8 @@ final class GroupSampler: ResponseStage {
     private var samples: PatternSamples
     /// Set for missing pages that are `noindex` and `nofollow`, as a tool with nothing to show often is.
     private var missingTools: PageNotes<Bool> = PageNotes()
-    /// The hashes of the pages at URLs with a return address.
-    private var texts: PageNotes<UInt64> = PageNotes()
+    /// Set for the counted pages at URLs with a return address.
+    private var returning: PageNotes<Bool> = PageNotes()
 
     init(_ context: FeatureContext, _ links: LinkIndex) {
         self.context = context
@@ -30,7 +30,7 @@ final class GroupSampler: ResponseStage {
         let state: LinkIndex.State = links.state(of: url)
         let wasLeftOut: Bool = state.contains(.leftOut) && links.isRecentlyLeftOut(url)
         let groups: [SampledGroup?] = [
-            state.contains(.recombined) && !isRedirect ? .recombined(url) : nil, .returning(entry),
+            .returning(entry), state.contains(.recombined) && !isRedirect ? .recombined(url) : nil,
             note.isAboutPage && !isRedirect ? .pattern(url, note) : nil,
         ]
         for case let group? in groups where group.kind == .link || !state.contains(.taken) {
@@ -83,9 +83,10 @@ final class GroupSampler: ResponseStage {
         else { return .next }
         // What is not compared counts as different.
         let text: DocumentText? = isSmall && response.isHTML ? DocumentText(response, fields: []) : nil
-        texts[attempt.id] =
-            text.flatMap { $0.byteCount > 0 ? $0.digest ^ ($0.details?.links ?? 0) : nil }
-            ?? attempt.url.fingerprint.low
+        let hash: UInt64? = text.flatMap { $0.byteCount > 0 ? $0.digest ^ ($0.details?.links ?? 0) : nil }
+        // Further URLs of the group would be fetched while the page's step is running.
+        samples.count(attempt, for: group) { $0.fetched(text: hash ?? attempt.url.fingerprint.low) }
+        returning[attempt.id] = true
         return .next
     }
 
@@ -97,10 +98,7 @@ final class GroupSampler: ResponseStage {
         _ lessons: inout SiteFacts.Lessons
     ) {
         let url: WebURL = attempt.url
-        if let text = texts[attempt.id], let group = SampledGroup.returning(attempt.entry) {
-            samples.count(attempt, for: group) { $0.fetched(text: text) }
-            links.mark(url, as: .taken, &lessons)
-        }
+        if returning[attempt.id] == true { links.mark(url, as: .taken, &lessons) }
         if case .filter(.filter) = verdict, note?.kind == .recombined || note?.kind == .returning {
             links.leaveOut(url, &lessons)
         }

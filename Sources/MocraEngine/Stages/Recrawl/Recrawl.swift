@@ -269,6 +269,12 @@ final class Recrawl: Feature, HeaderStage, ResponseStage, VerdictStage {
             attempt.output.notes[.validators] = nil
         }
         if attempt.gaps.isWithheld { outcome = .refused }
+        // As a failed page, it would be fetched again without the redirect that has exposed it.
+        if pass.module.has(.followsPageLinks), page.isRedirect,
+            [.loginPage, .gate].contains(attempt.notes[.standIn])
+        {
+            outcome = .refused
+        }
         // The item of a file that cannot be fetched still exists, and says what went wrong.
         if attempt.rules?.reach == .itemFile, !attempt.output.items.isEmpty { outcome = .content }
         var visit = PageVisit(outcome, of: page, depth: depth, pass)
