@@ -58,6 +58,29 @@ def test_a_post_keeps_its_row_although_a_list_had_its_whole_text_first(lab: Lab,
 
 
 @pytest.mark.parametrize("flag", STORED)
+def test_a_stretch_of_a_named_page_under_its_title_is_a_copy(lab: Lab, flag: str) -> None:
+    first, second = (f"<p>{prose(number)}<p>{price} EUR" for number, price in enumerate((12, 15), 1))
+    others = {
+        "/first": document("Saws", f"<h1>Saws</h1>{first}"),
+        "/mixed": document("Saws", f"<h1>Saws</h1><p>{prose(1)}<p>15 EUR"),
+        "/second": document("An answer", second),
+    }
+    thread = document("Saws", f"<h2>Saws</h2>{first}{second}", dict.fromkeys(others, "Link"))
+    site = Site(lab, {"/": document("Home", prose(0), {"/saws": "Saws"}), "/saws": thread} | others)
+    assert set(crawl(lab, site, "--documents", flag)[0]) == {"/", "/saws", "/mixed", "/second"}
+
+
+def test_an_export_without_text_gets_a_row_only_if_it_is_saved(lab: Lab) -> None:
+    def download(**headers: str) -> Reply:
+        return Reply(b"\x1f\x8b\x08", "application/gzip", 200, {"Content-Disposition": "attachment"} | headers)
+
+    site = site_of(lab, {"/export.gz": download(), "/stored.gz": download(ETag='"1"')})
+    assert set(crawl(lab, site, "--documents", "--no-state")[0]) == {"/", "/stored.gz"}
+    assert "/export.gz" in crawl(lab, site, "--no-state")[0]
+    assert "/export.gz" in crawl(lab, site, "--documents", "--save", "files", "--save-type", "gz")[0]
+
+
+@pytest.mark.parametrize("flag", STORED)
 def test_versions_sources_and_forms_of_a_page_get_no_row(lab: Lab, flag: str) -> None:
     form = "<form><p>Your opinion<p><button>Send</button></form>"
     pages = {"/opinions": document("Opinions", form), "/de/cats": post("Katzen", "Katzen - Manual deutsch")}

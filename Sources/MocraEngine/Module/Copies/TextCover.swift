@@ -36,7 +36,9 @@ struct TextCover {
 
     /// Whether the text is that of `original` with other controls, which other pages have too. A new form
     /// may take the place of up to two thirds of it.
-    func isView(of original: DocumentText) -> Bool {
+    ///
+    /// - Parameter mayBePart: Whether any stretch of it will do, if that has no gap.
+    func isView(of original: DocumentText, mayBePart: Bool = false) -> Bool {
         let known: Set<UInt64> = Set(original.blocks.map(\.hash))
         var rest: ArraySlice<Block> = original.blocks[...]
         var sharedBytes: Int = 0
@@ -49,11 +51,15 @@ struct TextCover {
                 continue
             }
             guard let index = rest.firstIndex(where: { $0.hash == block.hash }) else { return false }
+            if mayBePart, sharedBytes > 0, rest[..<index].contains(where: { !$0.traits.contains(.control) }) {
+                return false
+            }
             rest = rest[(index + 1)...]
             sharedBytes += Int(block.byteCount)
         }
         let prose: Int = Self.length(of: original.blocks.lazy.filter { !$0.traits.contains(.control) })
-        return sharedBytes >= DocumentText.proseBytesMin && (addsForm ? 3 : 1) * sharedBytes >= prose
+        return sharedBytes >= DocumentText.proseBytesMin
+            && (mayBePart || (addsForm ? 3 : 1) * sharedBytes >= prose)
             && Set(text.details?.media ?? []).isSubset(of: original.details?.media ?? [])
     }
 

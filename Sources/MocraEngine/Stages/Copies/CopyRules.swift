@@ -160,8 +160,9 @@ struct CopyRules: CopyJudge {
         // All pages of a site may have the title of its first page, which may quote any of them.
         let subject: WebURL? = index.owner(.title, details.title.whole, near: page.url)
         if let original = titled.first(where: { $0.url == subject }), let other = original.text.details,
-            other.standing.parent != nil, other.heading == details.heading,
-            self.rank(of: original.text, at: original.url) <= rank, cover.isView(of: original.text)
+            other.standing.parent != nil, self.rank(of: original.text, at: original.url) <= rank,
+            other.heading == details.heading && cover.isView(of: original.text)
+                || other.standing.isTitled && cover.isView(of: original.text, mayBePart: true)
         {
             return .copy(of: original.url)
         }

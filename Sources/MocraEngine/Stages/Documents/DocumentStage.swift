@@ -15,6 +15,7 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
     private struct Reading {
         var isCopy: Bool = false
         var isNofollow: Bool = false
+        var isExport: Bool = false
     }
 
     /// How many levels likely documents may get ahead of their host's other links.
@@ -143,10 +144,12 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
     // MARK: Pages
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-        guard order.isWatched[attempt.module], response.isHTML else { return .next }
+        guard order.isWatched[attempt.module] else { return .next }
         var reading = Reading()
-        // A large page must not be scanned on the loop.
-        if response.bodyBytes < ParserPool.bodyBytesMin {
+        if !response.isHTML {
+            reading.isExport = settings.wantsDocuments && Self.isExport(response)
+        } else if response.bodyBytes < ParserPool.bodyBytesMin {
+            // A large page must not be scanned on the loop.
             let summary = response.scan.summary
             let signature: UInt64 = (summary.title ?? "")[...].stableHash &+ UInt64(response.bodyBytes)
             reading.isCopy =
@@ -170,7 +173,7 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         }
         if let index = order.index {
             remember(verdict, attempt, note, index)
-            if case .commit = verdict, isDetour(attempt) {
+            if case .commit = verdict, isDetour(attempt) || isUnwantedExport(attempt) {
                 attempt.output.replaceItems(with: ItemBatch())
                 attempt.output.skip(for: .dropped)
             }
@@ -193,6 +196,19 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         else { return false }
         return ReturnAddress.otherPairs(of: target, from: attempt.url) != nil && !isListed(attempt.url)
             && !order.context.credentials.areUsed(by: attempt.module)
+    }
+
+    /// Whether a response is a download without readable text, which the site makes for each request.
+    private static func isExport(_ response: borrowing Response) -> Bool {
+        response.header("content-disposition")?.lowercased().hasPrefix("attachment") == true
+            && response.header("etag") == nil && response.header("last-modified") == nil
+            && !response.hasContent && response.documentFormat == nil && response.contentType?.isText != true
+    }
+
+    private func isUnwantedExport(_ attempt: Attempt) -> Bool {
+        readings[attempt.id]?.isExport == true && attempt.page.nodeIndex == 0 && !attempt.page.isStart
+            && attempt.output.notes[.fileHash] == nil && !attempt.output.items.isEmpty
+            && !isListed(attempt.page.redirectChain.first ?? attempt.url)
     }
 
     /// Adds what a page has taught a crawl for documents to the page's commit.
