@@ -25,6 +25,7 @@ struct DownloadTests {
         ])
         let path = directory.file("file")
         let call = Task { try await makeClient().download(origin.url(), to: path) }
+        #expect(try await eventually { origin.requests.count == 2 })
         #expect(
             try await eventually { try names().map { try readBytes(directory.file($0)).count } == [1_000] })
         #expect(try names() != ["file"])
@@ -62,6 +63,20 @@ struct DownloadTests {
         #expect(try await failure { try await call.value }.kind == .cancelled)
         #expect(try names() == ["file"])
         #expect(try readText(path) == "old")
+    }
+
+    @Test("a download has no file until its response begins")
+    func waiting() async throws {
+        let origin: ScriptedOrigin = try ScriptedOrigin { _ in [.hold] }
+        let limiter: OriginLimiter = OriginLimiter(concurrency: .init(limitMax: 1))
+        let client: FetchClient = try makeClient { $0.middleware = [limiter] }
+        let calls: [Task<FetchClient.Download, any Error>] = (0..<8).map { number in
+            Task { try await client.download(origin.url(), to: directory.file("\(number)")) }
+        }
+        #expect(try await eventually { origin.requests.count == 1 && limiter.waitingCount == 7 })
+        #expect(try names() == [])
+        for call in calls { call.cancel() }
+        for call in calls { #expect(try await failure { try await call.value }.kind == .cancelled) }
     }
 
     @Test("a download that replaces a private file is private too")

@@ -19,12 +19,14 @@ extension FetchClient {
     ///   Otherwise `FetchError`, with the code `FILE` if the file cannot be written.
     @discardableResult
     public func download(_ request: Request, to path: String) async throws -> Download {
-        try await PendingFile.write(to: path) { file in
-            let stream: Stream = try await stream(request)
-            defer { stream.cancel() }
-            guard stream.isSuccess, stream.status != 206 || request.headers.has("range") else {
-                throw await stream.statusError()
-            }
+        // The file is created after the head, so that calls that wait for their turn hold no descriptor.
+        try await PendingFile.probe(path)
+        let stream: Stream = try await stream(request)
+        defer { stream.cancel() }
+        guard stream.isSuccess, stream.status != 206 || request.headers.has("range") else {
+            throw await stream.statusError()
+        }
+        return try await PendingFile.write(to: path) { file in
             var bytes: Int = 0
             for try await chunk in stream.body {
                 try await file.append(chunk)

@@ -24,6 +24,15 @@ final class PendingFile: @unchecked Sendable {
         temporaryPath = (slash.map { String(decoding: path.utf8[...$0], as: UTF8.self) } ?? "") + name
     }
 
+    /// Throws if no file can be written at `path`. It leaves no trace.
+    static func probe(_ path: String) async throws(FetchError) {
+        let file: PendingFile = PendingFile(path)
+        try await file.queue.run { () throws(FetchError) in
+            try file.create()
+            file.discard()
+        }
+    }
+
     /// Runs `body`, and then replaces any file at `path`. After an error, no trace is left.
     static func write<Value>(to path: String, _ body: (PendingFile) async throws -> Value) async throws
         -> Value
