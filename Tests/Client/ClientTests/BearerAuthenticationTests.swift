@@ -54,6 +54,19 @@ struct BearerAuthenticationTests {
         #expect(refreshes.value == 2)
     }
 
+    @Test("a rejected stream is closed before the refresh ends")
+    func rejectedStream() async throws {
+        let origin: ScriptedOrigin = try ScriptedOrigin {
+            $0.index > 0 ? .response() : [.send(Script.head(401, [("Content-Length", "9")])), .hold]
+        }
+        let wasClosed: Locked<Bool> = Locked(false)
+        let tokens: BearerAuthentication = try tokens(for: origin.url()) { number in
+            if number == 2 { wasClosed.set(try await eventually { origin.counts.open == 0 }) }
+        }
+        #expect(try await makeClient { $0.middleware = [tokens] }.stream(origin.url()).status == 200)
+        #expect(wasClosed.value)
+    }
+
     @Test("the token goes to its own origin only, and replaces no caller's credentials")
     func oneOrigin() async throws {
         let client = try client(tokens(for: url + "api"))

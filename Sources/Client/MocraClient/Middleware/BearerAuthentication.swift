@@ -78,6 +78,8 @@ public final class BearerAuthentication: FetchMiddleware {
         guard reply.status == 401 else { return reply }
         state.withLock { if $0.cached?.number == first.number { $0.cached = nil } }
         guard attempt.chain.canSendAgain else { return reply }
+        // Its connection is needed by other calls during the refresh, and by this one afterwards.
+        if case .streamed(let rejected) = reply.rest { rejected.source.cancel() }
         return try await send(with: token(for: attempt.chain))
     }
 
