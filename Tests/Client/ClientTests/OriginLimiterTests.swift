@@ -132,6 +132,17 @@ struct OriginLimiterTests {
         #expect(limiter.limit(for: try WebURL(a)) == limit)
     }
 
+    @Test(
+        "a timeout in a download's body lowers the limit, and another error does not",
+        arguments: [(FetchErrorKind.timeoutTotal, 15), (.timeoutIdle, 15), (.reset, 20)])
+    func bodyTimeouts(kind: FetchErrorKind, limit: Int) async throws {
+        let limiter: OriginLimiter = OriginLimiter()
+        try mock.on(a, .stream([[1]], failure: kind))
+        let stream: FetchClient.Stream = try await client(limiter).stream(a)
+        #expect(try await failure { try await stream.body.collect(upTo: 2) }.kind == kind)
+        #expect(limiter.limit(for: try WebURL(a)) == limit)
+    }
+
     @Test("a call that used up its deadline in the line does not lower the limit")
     func ownDelay() async throws {
         let limiter = OriginLimiter(perSecond: 0.25)

@@ -17,6 +17,22 @@ internal import MocraHTTPRules
 ///   at once if a pause would outlast the deadline.
 /// - Isolation: any task, any number of them at once.
 public final class OriginLimiter: FetchMiddleware {
+    /// The time that an attempt spent in the line.
+    struct Wait: Sendable {
+        let arrival: LoopInstant
+        let start: LoopInstant
+
+        /// A call that spent most of its time in the line misses its deadline through no fault of the origin.
+        func outcome(of error: any Error, at end: LoopInstant) -> ConcurrencyLimitMachine.Outcome {
+            switch (error as? FetchError)?.kind {
+            case .timeoutConnect, .timeoutFirstByte, .timeoutIdle, .slow: .overload
+            case .timeoutTotal:
+                arrival.milliseconds(to: start) > start.milliseconds(to: end) ? .unknown : .overload
+            default: .unknown
+            }
+        }
+    }
+
     private let gates: Gates
 
     /// Creates a limiter.
@@ -57,6 +73,7 @@ public final class OriginLimiter: FetchMiddleware {
             pass = try await wait(for: origin, since: arrival, attempt.chain)
             start = clock.now
         }
+        let waited: Wait = Wait(arrival: arrival, start: start)
         do {
             var reply = try await attempt.chain.pass(attempt)
             let end = clock.now
@@ -67,7 +84,7 @@ public final class OriginLimiter: FetchMiddleware {
                 let pauseMs = reply.header("retry-after").flatMap { RetryAfter.waitMs($0, now: .now()) }
                 gates.leave(pass, .overload, pauseMs: pauseMs, at: end)
             } else if case .streamed(var opened) = reply.rest, attempt.chain.isDownload(opened) {
-                let permit = OriginPermit(pass, of: gates, outcome: answer, clock: clock)
+                let permit = OriginPermit(pass, of: gates, outcome: answer, wait: waited, clock: clock)
                 attempt.chain.note(permit)
                 opened.source = PermittedBody(base: opened.source, permit: permit)
                 reply.rest = .streamed(opened)
@@ -77,19 +94,8 @@ public final class OriginLimiter: FetchMiddleware {
             return reply
         } catch {
             let end = clock.now
-            let waitedLonger = arrival.milliseconds(to: start) > start.milliseconds(to: end)
-            let isOverload = Self.isOverload(error, waitedLonger: waitedLonger)
-            gates.leave(pass, isOverload ? .overload : .unknown, at: end)
+            gates.leave(pass, waited.outcome(of: error, at: end), at: end)
             throw error
-        }
-    }
-
-    /// A call that spent most of its time in our own line misses its deadline through no fault of the origin.
-    private static func isOverload(_ error: any Error, waitedLonger: Bool) -> Bool {
-        switch (error as? FetchError)?.kind {
-        case .timeoutConnect, .timeoutFirstByte, .timeoutIdle, .slow: true
-        case .timeoutTotal: !waitedLonger
-        default: false
         }
     }
 

@@ -5,21 +5,28 @@ final class OriginPermit: Sendable {
     private let gates: Gates
     private let pass: Gates.Pass
     private let outcome: ConcurrencyLimitMachine.Outcome
+    private let wait: OriginLimiter.Wait
     private let clock: any GateClock
     private let isReleased: Atomic<Bool> = Atomic(false)
 
-    init(_ pass: Gates.Pass, of gates: Gates, outcome: ConcurrencyLimitMachine.Outcome, clock: any GateClock)
-    {
+    /// `outcome` is that of the response's head.
+    init(
+        _ pass: Gates.Pass, of gates: Gates, outcome: ConcurrencyLimitMachine.Outcome,
+        wait: OriginLimiter.Wait, clock: any GateClock
+    ) {
         self.gates = gates
         self.pass = pass
         self.outcome = outcome
+        self.wait = wait
         self.clock = clock
     }
 
     deinit { release() }
 
-    func release() {
-        if !isReleased.exchange(true, ordering: .relaxed) { gates.leave(pass, outcome, at: clock.now) }
+    func release(after error: FetchError? = nil) {
+        guard !isReleased.exchange(true, ordering: .relaxed) else { return }
+        let now: LoopInstant = clock.now
+        gates.leave(pass, error.map { wait.outcome(of: $0, at: now) } ?? outcome, at: now)
     }
 }
 
@@ -31,11 +38,14 @@ struct PermittedBody: BodySource {
     var ending: TransferEnding { base.ending }
 
     func next() async throws(FetchError) -> [UInt8]? {
-        var hasEnded: Bool = true
-        defer { if hasEnded { permit.release() } }
-        let chunk: [UInt8]? = try await base.next()
-        hasEnded = chunk == nil
-        return chunk
+        do {
+            let chunk: [UInt8]? = try await base.next()
+            if chunk == nil { permit.release() }
+            return chunk
+        } catch {
+            permit.release(after: error)
+            throw error
+        }
     }
 
     func cancel() {
