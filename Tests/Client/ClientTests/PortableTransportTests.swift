@@ -1,4 +1,5 @@
 #if Portable
+import Dispatch
 import TestSupport
 import Testing
 
@@ -58,6 +59,33 @@ struct PortableTransportTests {
         #expect(try await addresses() == ["192.0.0.9"])
         answer.set(["127.0.0.1"])
         #expect(try await failure(addresses).code == "ADDRESS_BLOCKED")
+    }
+
+    @Test("lookups that hang take threads of their own, and no more than 64")
+    func hangingLookups() async throws {
+        let (begun, gate): (Locked<Int>, DispatchSemaphore) = (Locked(0), DispatchSemaphore(value: 0))
+        var network: FetchConfiguration = FetchConfiguration()
+        network.connectTimeoutMs = 120_000
+        let resolver: PortableResolver = try PortableResolver(network) { _, _ in
+            begun.update { $0 += 1 }
+            _ = gate.wait(timeout: .now() + 30)
+            return ["192.0.0.9"]
+        }
+        let exchange: PortableExchange = PortableExchange(
+            try PortableRequest(FetchRequest(WebURL("http://a.test/")), PortableSettings(.untrustedURLs)))
+        let waiting: Locked<Int> = Locked(0)
+        let calls: [Task<[String], any Error>] = (0..<100).map { number in
+            Task {
+                try await resolver.addresses(of: WebURL("http://a\(number).test/")) {
+                    waiting.update { $0 += 1 }
+                    return exchange.timer(ms: 120_000, .lookupTimeout)
+                }
+            }
+        }
+        #expect(try await eventually { waiting.value == 100 && begun.value >= 64 })
+        #expect(begun.value == 64)
+        for _ in calls { gate.signal() }
+        for call in calls { #expect(try await call.value == ["192.0.0.9"]) }
     }
 
     @Test("a stream goes on after its route is evicted, and dropping the client closes all connections")

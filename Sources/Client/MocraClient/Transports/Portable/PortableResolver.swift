@@ -1,5 +1,4 @@
 #if Portable
-internal import Dispatch
 internal import NIOCore
 internal import Synchronization
 
@@ -34,6 +33,7 @@ final class PortableResolver: Sendable {
     private let network: FetchConfiguration
     private let overrides: [Override]
     private let lookup: Lookup
+    private let threads: LookupThreads = LookupThreads()
     private let state = Mutex(State())
 
     init(_ network: FetchConfiguration, lookup: @escaping Lookup) throws(FetchError) {
@@ -99,10 +99,11 @@ final class PortableResolver: Sendable {
     }
 
     private func look(up name: String) async -> Result<[String], FetchError> {
-        let result: Result<[String], FetchError> = await withCheckedContinuation { continuation in
-            DispatchQueue.global().async { [lookup, searches = network.usesSearchDomains] in
-                continuation.resume(returning: Result { () throws(FetchError) in try lookup(name, searches) })
-            }
+        let deadline: LoopInstant = LoopInstant.now().advanced(byMs: network.connectTimeoutMs)
+        let result: Result<[String], FetchError> = await threads.run { [self] in
+            // Lookups whose callers have given up must not keep later ones from a thread.
+            guard .now() < deadline else { return .failure(.lookupTimeout) }
+            return Result { () throws(FetchError) in try lookup(name, network.usesSearchDomains) }
         }
         state.withLock { state in
             if case .success(let addresses) = result, network.dnsCacheMax > 0 {
