@@ -109,6 +109,36 @@ struct TransportTests {
         #expect(origin.counts.accepted == 1)
     }
 
+    @Test(
+        "calls that time out behind a busy pool do not make it larger", arguments: [false, true])
+    func timeoutInPool(atFirstByte: Bool) async throws {
+        let origin: ScriptedOrigin = try ScriptedOrigin { _ in [.hold] }
+        let client: FetchClient = try makeClient {
+            $0.network.poolPerHost = 1
+            $0.retry = .never
+        }
+        let first: Task<FetchClient.Response, any Error> = Task { try await client.get(origin.url()) }
+        defer { first.cancel() }
+        #expect(try await eventually { origin.requests.count == 1 })
+        var request: FetchClient.Request = try FetchClient.Request(origin.url(), timeout: .milliseconds(500))
+        if atFirstByte { request.firstByteTimeout = .milliseconds(250) }
+        for _ in 0..<3 { _ = try await failure { [request] in try await client.send(request) } }
+        #expect(origin.counts.accepted == 1)
+    }
+
+    @Test("a request has only the caller's headers and the defaults", arguments: [false, true])
+    func sentHeaders(isHTTP2: Bool) async throws {
+        let origin: ScriptedOrigin = try ScriptedOrigin { _ in .response() }
+        let nginx: NginxServer? = isHTTP2 ? try await http2Front(of: origin) : nil
+        _ = try await makeTLSClient().get(nginx?.url() ?? origin.url(), headers: [HeaderField("X-A", "1")])
+        let lines: ArraySlice<Substring> = origin.requests[0].head.split(whereSeparator: \.isNewline)
+            .dropFirst()
+        let names: Set<String> = Set(lines.map { line in line.prefix { $0 != ":" }.lowercased() })
+        #expect(
+            names.subtracting(["connection"]) == ["host", "user-agent", "accept", "accept-encoding", "x-a"])
+        withExtendedLifetime(nginx) {}
+    }
+
     @Test("a certificate must come from a trusted authority, and name the host")
     func certificates() async throws {
         let nginx = try await http2Front(of: ScriptedOrigin([:]), directives: "return 204;")

@@ -21,6 +21,7 @@ final class PortableExchange: BodySource {
         /// Ends the current step.
         var interrupt: (@Sendable () -> Void)?
         var route: PortableRoute?
+        var connection: SendReports.Connection?
         var upload: PortableUpload?
         var reader: Reader?
         var totalTimer: Scheduled<Void>?
@@ -42,6 +43,9 @@ final class PortableExchange: BodySource {
 
     /// The route that was tried last.
     var route: PortableRoute? { state.withLock { $0.route } }
+
+    /// What the request was written to on that route. Nil while it waits for a connection.
+    var connection: SendReports.Connection? { state.withLock { $0.connection } }
 
     /// Whether the request may be repeated after a pooled connection has closed (RFC 9112 §9.3.1).
     var mayResend: Bool {
@@ -101,8 +105,13 @@ final class PortableExchange: BodySource {
         var request: HTTPClientRequest = message.head
         let upload: PortableUpload? = state.withLock { state in
             state.route = route
+            state.connection = nil
             return state.upload
         }
+        let mark: Int = route.reports.mark(&request.headers) { [weak self] connection in
+            self?.state.withLock { $0.connection = connection }
+        }
+        defer { route.reports.forget(mark) }
         if let upload {
             request.body = .stream(upload, length: upload.length.map { .known(Int64($0)) } ?? .unknown)
         } else if !message.request.body.isEmpty {

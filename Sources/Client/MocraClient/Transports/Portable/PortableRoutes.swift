@@ -27,6 +27,7 @@ final class PortableRoute: Sendable {
 
     let key: Key
     let client: HTTPClient
+    let reports: SendReports = SendReports()
     private let connected = Flag()
     private let registry: ClientRegistry
 
@@ -38,7 +39,7 @@ final class PortableRoute: Sendable {
         guard key.unixSocket != nil || readHost?.withoutBrackets == key.host.withoutBrackets else {
             throw .unsupported("the host name \(key.host.debugDescription)")
         }
-        let configuration = settings.configuration(for: key, tls: tls) { [connected] in
+        let configuration = settings.configuration(for: key, tls: tls, reports: reports) { [connected] in
             connected.isSet.store(true, ordering: .relaxed)
         }
         self.key = key

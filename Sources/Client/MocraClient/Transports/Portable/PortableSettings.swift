@@ -85,7 +85,8 @@ struct PortableSettings: Sendable {
 
     /// `connected` is called for each new connection.
     func configuration(
-        for key: PortableRoute.Key, tls: TLSConfiguration, connected: @escaping @Sendable () -> Void
+        for key: PortableRoute.Key, tls: TLSConfiguration, reports: SendReports,
+        connected: @escaping @Sendable () -> Void
     ) -> HTTPClient.Configuration {
         var result = HTTPClient.Configuration()
         result.tlsConfiguration = tls
@@ -107,13 +108,14 @@ struct PortableSettings: Sendable {
                 host: host, port: port,
                 authorization: proxy.username.map { .basic(username: $0, password: proxy.password) })
         }
-        prepareChannels(in: &result, connected: connected)
+        prepareChannels(in: &result, reports: reports, connected: connected)
         return result
     }
 
     /// The debug initializers are AsyncHTTPClient's only way to its channels.
     private func prepareChannels(
-        in configuration: inout HTTPClient.Configuration, connected: @escaping @Sendable () -> Void
+        in configuration: inout HTTPClient.Configuration, reports: SendReports,
+        connected: @escaping @Sendable () -> Void
     ) {
         let prepare: @Sendable (any Channel) -> Void = { [keepAliveMs = network.tcpKeepAliveMs] channel in
             connected()
@@ -125,6 +127,7 @@ struct PortableSettings: Sendable {
         configuration.http1_1ConnectionDebugInitializer = { channel in
             prepare(channel)
             try? EarlyEndHandler.add(to: channel, after: ByteToMessageHandler<HTTPResponseDecoder>.self)
+            try? reports.add(to: channel, .http1, after: ByteToMessageHandler<HTTPResponseDecoder>.self)
             return channel.eventLoop.makeSucceededVoidFuture()
         }
         configuration.http2ConnectionDebugInitializer = { channel in
@@ -136,6 +139,7 @@ struct PortableSettings: Sendable {
             stream.eventLoop.makeCompletedFuture {
                 try GoAwayHandler.add(toStream: stream)
                 try EarlyEndHandler.add(to: stream, after: HTTP2FramePayloadToHTTP1ClientCodec.self)
+                try reports.add(to: stream, .http2, after: HTTP2FramePayloadToHTTP1ClientCodec.self)
             }
         }
     }

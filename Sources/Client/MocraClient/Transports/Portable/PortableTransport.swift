@@ -32,7 +32,7 @@ public final class PortableTransport: FetchTransport {
         do {
             return try await exchange.open { [self] in try await send(message, in: exchange) }
         } catch {
-            if let route = exchange.route { note(error, of: route) }
+            if let route = exchange.route { note(error, of: route, sentOver: exchange.connection) }
             throw error
         }
     }
@@ -62,7 +62,7 @@ public final class PortableTransport: FetchTransport {
                 guard error.precedesRequest || error.isFailedHandshake, !addresses.isEmpty else {
                     throw error
                 }
-                note(error, of: route)
+                note(error, of: route, sentOver: nil)
             }
         }
     }
@@ -84,10 +84,18 @@ public final class PortableTransport: FetchTransport {
     }
 
     /// Steers later requests away from an address, and from connections, that gave no response.
-    private func note(_ error: FetchError, of route: PortableRoute) {
+    ///
+    /// A retired route's connections no longer count towards `poolPerHost`. So a route stays if the request
+    /// only waited for a connection, or if its deadline has closed the HTTP/1.1 connection that it had.
+    private func note(
+        _ error: FetchError, of route: PortableRoute, sentOver connection: SendReports.Connection?
+    ) {
         guard error.blame == .target else { return }
         if let address = route.key.address { resolver.avoid(address, port: route.key.port) }
-        if error.kind == .timeoutFirstByte || error.kind == .timeoutTotal { routes.retire(route) }
+        switch (error.kind, connection) {
+        case (.timeoutFirstByte, .some), (.timeoutTotal, .http2): routes.retire(route)
+        default: break
+        }
     }
 }
 #endif
