@@ -117,7 +117,7 @@ struct ClientResponseTests {
         let response = try await client.get(origin.url(), headers: range)
         #expect(response.text == "part" && response.header("content-encoding") == coding)
         #expect(origin.requests[0].header("accept-encoding") == "identity")
-        let stream = try await client.stream(origin.url(), headers: isNative || status == 200 ? [] : range)
+        let stream = try await client.stream(origin.url())
         #expect(try await stream.body.collect(upTo: 4) == bytes("part") && stream.headers == response.headers)
     }
 

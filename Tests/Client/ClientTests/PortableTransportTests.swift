@@ -130,6 +130,54 @@ struct PortableTransportTests {
         #expect(try await failure { try await makeClient().get(origin.url()) }.code == "DECODE_UNKNOWN")
     }
 
+    @Test("gzip that waits in the HTTP/2 window is decoded only as it is read")
+    func bufferedBomb() async throws {
+        func residentMiB() throws -> Int {
+            let line: Substring? = try readText("/proc/self/status").split(separator: "\n").first {
+                $0.hasPrefix("VmRSS:")
+            }
+            return try #require(line.flatMap { Int($0.filter(\.isNumber)) }) >> 10
+        }
+        let directory: TemporaryDirectory = try TemporaryDirectory()
+        let script: String = TestData.packageRoot + "/Tests/Client/ClientTests/support/bomb.py"
+        try #require(
+            try await run("/usr/bin/python3", [script, directory.file("bomb"), "768"]).exitCode == 0)
+        let bomb: [UInt8] = try readBytes(directory.file("bomb"))
+        let origin: ScriptedOrigin = try ScriptedOrigin { _ in
+            .response(headers: [("Content-Encoding", "gzip")], body: bomb)
+        }
+        let nginx: NginxServer = try await http2Front(
+            of: origin, directives: "location /after { return 204; }")
+        let client: FetchClient = try await makeTLSClient {
+            $0.network.maxDecompressionRatio =
+                FetchClient.Configuration.untrustedURLs.network.maxDecompressionRatio
+        }
+        let before: Int = try residentMiB()
+        let stream: FetchClient.Stream = try await client.stream(nginx.url())
+        #expect(try await eventually { try nginx.accessLog().count == 1 })
+        // This response follows the whole bomb on the same connection.
+        #expect(try await client.get(nginx.url() + "/after").status == 204)
+        // The margin is for the tests that run beside this one.
+        #expect(try residentMiB() - before < 384)
+        var sizes: [Int] = []
+        for try await chunk in stream.body.prefix(3) { sizes.append(chunk.count) }
+        #expect(sizes.count == 3)
+        #expect(sizes.allSatisfy { $0 <= 5 << 20 })
+        withExtendedLifetime((nginx, directory)) {}
+    }
+
+    @Test("a body of many slices and pieces is decoded whole", arguments: ["gzip", "deflate"])
+    func pieces(coding: String) async throws {
+        let plain: [UInt8] = noise(50_000) + [UInt8](repeating: 48, count: 600_000) + noise(70_000)
+        let encoded: [UInt8] = try await onThread {
+            try coding == "gzip" ? Gzip.compress(plain) : Gzip.deflate(plain)
+        }
+        let origin: ScriptedOrigin = try ScriptedOrigin { _ in
+            .response(headers: [("Content-Encoding", coding)], body: encoded)
+        }
+        #expect(isSame(try await makeClient().get(origin.url()).body, plain))
+    }
+
     @Test("gzip beyond the decompression ratio is refused")
     func bomb() async throws {
         let zeros = try await onThread { try Gzip.compress([UInt8](repeating: 48, count: 3 << 20)) }

@@ -2,7 +2,6 @@
 internal import AsyncHTTPClient
 internal import NIOCore
 internal import NIOHTTP1
-internal import NIOHTTPCompression
 internal import NIOPosix
 internal import NIOSSL
 internal import Synchronization
@@ -11,9 +10,29 @@ internal import Synchronization
 final class PortableExchange: BodySource {
     /// Guard of `@unchecked Sendable`: the client's reads do not overlap. Dropping it ends the request.
     private final class Reader: @unchecked Sendable {
-        var iterator: HTTPClientResponse.Body.AsyncIterator
+        private var iterator: HTTPClientResponse.Body.AsyncIterator
+        private let decoder: PortableDecoder?
+        private var undecoded: ByteBuffer = ByteBuffer()
+        private var hasEnded: Bool = false
 
-        init(_ body: HTTPClientResponse.Body) { iterator = body.makeAsyncIterator() }
+        init(_ body: HTTPClientResponse.Body, decoder: PortableDecoder?) {
+            iterator = body.makeAsyncIterator()
+            self.decoder = decoder
+        }
+
+        /// The next piece, which may be empty, or nil at the end.
+        func next() async throws -> ByteBuffer? {
+            guard let decoder else { return try await iterator.next() }
+            if hasEnded { return nil }
+            if undecoded.readableBytes == 0 {
+                guard let received = try await iterator.next() else {
+                    hasEnded = true
+                    return try await decoder.finish()
+                }
+                undecoded = received
+            }
+            return try await decoder.decode(&undecoded)
+        }
     }
 
     private struct State {
@@ -28,8 +47,6 @@ final class PortableExchange: BodySource {
         var firstByteTimer: Scheduled<Void>?
         /// Nil until the head has arrived.
         var status: Int?
-        /// The head says that no byte of a body follows.
-        var isEmpty: Bool = false
         var ending: TransferEnding?
     }
 
@@ -83,22 +100,29 @@ final class PortableExchange: BodySource {
             headers: response.headers.map { HeaderField($0.name, $0.value) },
             isHTTP2: response.version.major == 2)
         head.timing.firstByteUs = Int((NIODeadline.now() - began).nanoseconds / 1_000)
-        let isEmpty: Bool =
-            !head.hasBody(for: message.request) || head.status == 204 || head.header("content-length") == "0"
+        let decoder: PortableDecoder? = try decoder(for: head, response.headers)
         state.withLock { state in
             state.status = head.status
-            state.isEmpty = isEmpty
-            if state.failure == nil { state.reader = Reader(response.body) }
+            if state.failure == nil { state.reader = Reader(response.body, decoder: decoder) }
             state.firstByteTimer?.cancel()
         }
         if message.options.timesOnlyHead { total.cancel() }
-        // SwiftNIO removes the first coding that is named, although the last one was applied last.
-        let codings: [String] = response.headers[canonicalForm: "content-encoding"].map { $0.lowercased() }
-        let isDecoded: Bool = message.decodes && !isEmpty && ["gzip", "deflate"].contains(codings.first)
-        if isDecoded, codings.dropFirst().contains(where: { $0 != "identity" }) {
+        return OpenedResponse(head: head, isDecoded: decoder != nil, source: self)
+    }
+
+    /// Nil if the body is to stay as it was sent.
+    private func decoder(for head: FetchedResponse, _ headers: HTTPHeaders) throws(FetchError)
+        -> PortableDecoder?
+    {
+        guard message.decodes, head.hasBody(for: message.request), head.status != 204, head.status != 206,
+            head.header("content-length") != "0"
+        else { return nil }
+        let codings: [String] = headers[canonicalForm: "content-encoding"].map { $0.lowercased() }
+        guard let coding = codings.first, coding == "gzip" || coding == "deflate" else { return nil }
+        guard codings.dropFirst().allSatisfy({ $0 == "identity" }) else {
             throw fail(.final(.decode, "DECODE_UNKNOWN", "the body has more than one content coding"))
         }
-        return OpenedResponse(head: head, isDecoded: isDecoded, source: self)
+        return PortableDecoder(coding: coding, ratioMax: message.decompressionRatioMax, on: loop)
     }
 
     func send(over route: PortableRoute) async throws(FetchError) -> HTTPClientResponse {
@@ -166,17 +190,15 @@ final class PortableExchange: BodySource {
     }
 
     @Sendable private func read() async throws(FetchError) -> [UInt8]? {
-        let (reader, route, isEmpty) = state.withLock { ($0.reader, $0.route, $0.isEmpty) }
+        let (reader, route) = state.withLock { ($0.reader, $0.route) }
         guard let reader, let route else { throw .cancelled }
         do {
-            while let buffer = try await reader.iterator.next() {
+            while let buffer = try await reader.next() {
                 if buffer.readableBytes > 0 { return Array(buffer: buffer) }
             }
             try Task.checkCancellation()
             return nil
         } catch {
-            // SwiftNIO expects compressed data even after status 304.
-            if isEmpty, error is NIOHTTPDecompression.ExtraDecompressionError { return nil }
             throw FetchError(portable: error, on: route, hasHead: true)
         }
     }

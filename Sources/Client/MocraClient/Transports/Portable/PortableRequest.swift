@@ -8,8 +8,9 @@ struct PortableRequest: Sendable {
     let options: TransferOptions
     let timeoutMs: Int
     let proxy: FetchProxy?
-    /// Whether AsyncHTTPClient is to remove gzip and deflate.
+    /// Whether gzip and deflate are to be removed.
     let decodes: Bool
+    let decompressionRatioMax: Int
     /// The request without its body.
     let head: HTTPClientRequest
     private let origin: String
@@ -26,6 +27,7 @@ struct PortableRequest: Sendable {
         timeoutMs = request.timeoutMs ?? settings.network.timeoutMs
         guard timeoutMs > 0 else { throw .totalTimeout }
         decodes = options.decodes && request.method != "HEAD" && !request.headers.has("range")
+        decompressionRatioMax = settings.network.maxDecompressionRatio
         proxy =
             switch request.proxy {
             case .asConfigured: settings.network.proxy?.proxy(for: request.url)
@@ -56,7 +58,7 @@ struct PortableRequest: Sendable {
     func routeKey(address: String?) -> PortableRoute.Key {
         PortableRoute.Key(
             origin: origin, host: String(request.url.host), port: request.url.effectivePort, address: address,
-            unixSocket: options.unixSocket, proxy: proxy, decodes: decodes)
+            unixSocket: options.unixSocket, proxy: proxy)
     }
 
     /// Encodes what the URL Standard allows and RFC 3986 does not, such as `|`. If Foundation found one of

@@ -7,8 +7,7 @@ internal import Synchronization
 
 /// The connections to one address of one origin. They close when the route is dropped.
 ///
-/// AsyncHTTPClient fixes a host's address, the proxy and decoding for a whole `HTTPClient`, so each route has
-/// its own.
+/// AsyncHTTPClient fixes a host's address and the proxy for a whole `HTTPClient`, so each route has its own.
 final class PortableRoute: Sendable {
     struct Key: Hashable {
         /// The scheme and authority that AsyncHTTPClient is given.
@@ -18,7 +17,6 @@ final class PortableRoute: Sendable {
         let address: String?
         let unixSocket: String?
         let proxy: FetchProxy?
-        let decodes: Bool
     }
 
     private final class Flag: Sendable {

@@ -3,7 +3,6 @@ internal import AsyncHTTPClient
 internal import NIOCore
 internal import NIOHTTP1
 internal import NIOHTTP2
-internal import NIOHTTPCompression
 internal import NIOSSL
 
 #if canImport(Glibc)
@@ -96,8 +95,7 @@ struct PortableSettings: Sendable {
         result.connectionPool.idleTimeout = .milliseconds(Int64(network.poolIdleMs))
         result.connectionPool.concurrentHTTP1ConnectionsPerHostSoftLimit = network.poolPerHost
         result.connectionPool.retryConnectionEstablishment = false
-        result.decompression =
-            key.decodes ? .enabled(limit: .ratio(network.maxDecompressionRatio)) : .disabled
+        result.decompression = .disabled
         result.localAddress = key.unixSocket == nil ? network.bindAddress?.withoutBrackets : nil
         result.tracing.tracer = nil
         if let address = key.address { result.dnsOverride = [key.host.withoutBrackets: address] }
