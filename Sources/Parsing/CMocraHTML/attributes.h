@@ -74,11 +74,18 @@ MOCRA_INLINE uint32_t find_quote(const uint8_t *data, size_t at, size_t end) {
     return find_byte(data, (uint32_t)at, (uint32_t)end, '"');
 }
 
-// A shortcut for the usual form: one space, then name="value". False for any other, with `place` unchanged.
+// A shortcut for the usual form: one space or a line's indentation, then name="value". False for any other.
+// It may then have moved `place` within the white space.
 MOCRA_INLINE bool next_plain_attribute(const uint8_t *data, uint32_t *place, uint32_t end,
                                        mocra_html_attribute *out) {
     uint32_t start = *place + 1, at;
-    if (end - *place < 8 || data[*place] != ' ' || !is(data[start], LETTER)) return false;
+    if (end - *place < 8) return false;
+    if (__builtin_expect(data[*place] != ' ' || !is(data[start], LETTER), false)) {
+        start = skip_indentation(data, *place, end);
+        if (start == *place) return false;
+        *place = start - 1;
+        if (end - *place < 8 || !is(data[start], LETTER)) return false;
+    }
     if (memcmp(data + *place, " class=\"", 8) == 0) {
         at = start + 5;
     } else {

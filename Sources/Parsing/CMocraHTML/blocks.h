@@ -28,7 +28,11 @@ MOCRA_VECTOR static inline block load(const uint8_t *data) {
 }
 
 MOCRA_VECTOR static inline uint64_t bits_of(__m256i low, __m256i high) {
-    return (uint32_t)_mm256_movemask_epi8(low) | (uint64_t)(uint32_t)_mm256_movemask_epi8(high) << 32;
+    uint64_t bits = (uint32_t)_mm256_movemask_epi8(low);
+    bits |= (uint64_t)(uint32_t)_mm256_movemask_epi8(high) << 32;
+    // Without this, clang does the arithmetic on some results in vectors, which it fills bit by bit.
+    __asm__("" : "+r"(bits));
+    return bits;
 }
 
 MOCRA_VECTOR static inline uint64_t equal(block bytes, char wanted) {
@@ -44,9 +48,13 @@ MOCRA_VECTOR static inline uint64_t within(block bytes, char first, char last) {
                    _mm256_cmpgt_epi8(limit, _mm256_add_epi8(bytes.high, offset)));
 }
 
-// Whether all bytes are ASCII and none is NUL.
-MOCRA_VECTOR static inline bool is_plain_ascii(block bytes) {
-    __m256i least = _mm256_min_epi8(bytes.low, bytes.high);
+// Whether all bytes of `count` blocks are ASCII and none is NUL.
+MOCRA_VECTOR static inline bool is_plain_ascii(const uint8_t *data, size_t count) {
+    __m256i least = _mm256_set1_epi8(INT8_MAX);
+    for (size_t i = 0; i < count; i++) {
+        block bytes = load(data + i * BLOCK_BYTES);
+        least = _mm256_min_epi8(least, _mm256_min_epi8(bytes.low, bytes.high));
+    }
     return _mm256_movemask_epi8(_mm256_cmpgt_epi8(least, _mm256_setzero_si256())) == -1;
 }
 
@@ -117,9 +125,10 @@ static inline uint64_t within(block bytes, char first, char last) {
     return bits_of(bytes);
 }
 
-static inline bool is_plain_ascii(block bytes) {
-    int8x16_t least = vreinterpretq_s8_u8(bytes.val[0]);
-    for (int i = 1; i < 4; i++) least = vminq_s8(least, vreinterpretq_s8_u8(bytes.val[i]));
+static inline bool is_plain_ascii(const uint8_t *data, size_t count) {
+    int8x16_t least = vdupq_n_s8(INT8_MAX);
+    for (size_t at = 0; at < count * BLOCK_BYTES; at += 16)
+        least = vminq_s8(least, vreinterpretq_s8_u8(vld1q_u8(data + at)));
     return vminvq_s8(least) > 0;
 }
 

@@ -360,33 +360,45 @@ MOCRA_INLINE bool is_in_flow(const builder *builder, const link_recorder *record
            !builder->allows_frameset && (recorder == NULL || recorder->ignores_text);
 }
 
-// Takes the start tag at the tokenizer's place, if that does no more than open a block or an inline element.
-MOCRA_INLINE bool take_plain_start_tag(builder *builder) {
-    mocra_html_tokenizer *tokenizer = &builder->tokenizer;
+// A token with its element, and where it began.
+typedef struct read_token {
+    token_start start;
+    mocra_html_token token;
+    mocra_html_element element;
+} read_token;
+
+// Reads the start tag at the tokenizer's place. False if there is none.
+MOCRA_INLINE bool read_start_tag(mocra_html_tokenizer *tokenizer, read_token *out) {
     if (tokenizer->length - tokenizer->at < 2 || !is(tokenizer->data[tokenizer->at + 1], LETTER))
         return false;
+    out->start = (token_start){tokenizer->at, MOCRA_HTML_IN_DATA};
     mocra_html_range name = name_at(tokenizer, tokenizer->at + 1);
-    mocra_html_element element = element_at(tokenizer, name);
-    bool is_inline = element == MOCRA_HTML_SPAN || element == MOCRA_HTML_OTHER;
-    mocra_html_token token;
-    if ((!is_inline && !is_plain_block(element)) || !take_tag(tokenizer, name, MOCRA_HTML_START_TAG, &token))
-        return false;
-    if (is_inline)
+    out->element = element_at(tokenizer, name);
+    return take_tag(tokenizer, name, MOCRA_HTML_START_TAG, &out->token);
+}
+
+// Takes a start tag, if that does no more than open a block or an inline element.
+MOCRA_INLINE bool take_plain_start_tag(builder *builder, const read_token *tag) {
+    if (tag->element == MOCRA_HTML_SPAN || tag->element == MOCRA_HTML_OTHER)
         builder_reopen_formatting(builder);
+    else if (!is_plain_block(tag->element))
+        return false;
     else if (builder->paragraphs > 0)
         builder_close_paragraph(builder);
-    insert(builder, &(mocra_html_start){.element = element, .name = name, .attributes = token.attributes});
+    insert(builder, &(mocra_html_start){.element = tag->element,
+                                        .name = tag->token.content,
+                                        .attributes = tag->token.attributes});
     return true;
 }
 
 // Takes text, plain start tags and properly nested end tags up to any other token. They are five sixths of a
-// page's tokens, and need no insertion mode.
-MOCRA_INLINE void take_flow(builder *builder, bool takes_end_tags, bool takes_start_tags) {
+// page's tokens, and need no insertion mode. Returns whether it has read that other token into `next`.
+MOCRA_INLINE bool take_flow(builder *builder, bool takes_end_tags, bool takes_start_tags, read_token *next) {
     mocra_html_tokenizer *tokenizer = &builder->tokenizer;
     while (builder_current(builder)->integration == NOT_INTEGRATED && !builder->tree->is_cut) {
         bool is_foreign = builder_current(builder)->start.space != MOCRA_HTML_SPACE_HTML;
         uint32_t start = tokenizer->at, words = start;
-        if (start == tokenizer->length) return;
+        if (start == tokenizer->length) return false;
         if (tokenizer->data[start] <= ' ')
             words = skip_indentation(tokenizer->data, start, tokenizer->length);
         uint32_t at = words;
@@ -397,16 +409,27 @@ MOCRA_INLINE void take_flow(builder *builder, bool takes_end_tags, bool takes_st
             if (!is_foreign) builder_reopen_formatting(builder);
             insert_text(builder, (mocra_html_range){start, at}, MOCRA_HTML_FORM_DATA, words == at);
         }
-        if (is_foreign || !takes_end_tags) return;
-        if (takes_start_tags && take_plain_start_tag(builder)) continue;
-        if ((at = after_own_end_tag(builder, tokenizer->at)) == 0) return;
+        if (is_foreign || !takes_end_tags) return false;
+        read_token tag;
+        if (takes_start_tags && read_start_tag(tokenizer, &tag)) {
+            if (take_plain_start_tag(builder, &tag)) continue;
+            next->start = tag.start;
+            next->element = tag.element;
+            next->token.kind = tag.token.kind;
+            next->token.content = tag.token.content;
+            next->token.attributes = tag.token.attributes;
+            next->token.closes_itself = tag.token.closes_itself;
+            return true;
+        }
+        if ((at = after_own_end_tag(builder, tokenizer->at)) == 0) return false;
         if (has_trait(builder_current(builder)->start.element, MOCRA_HTML_FORMATTING)) {
-            if (!builder_is_last_formatting(builder)) return;
+            if (!builder_is_last_formatting(builder)) return false;
             builder->formatting_count--;
         }
         builder_pop(builder);
         tokenizer->at = at;
     }
+    return false;
 }
 
 void builder_build(mocra_html_tree *tree, size_t length, bool is_xml, link_recorder *recorder) {
@@ -417,24 +440,29 @@ void builder_build(mocra_html_tree *tree, size_t length, bool is_xml, link_recor
     builder.tree = tree;
     builder.mode = builder_in_initial;
     mocra_html_tokenizer_init(&builder.tokenizer, tree->data, length);
-    mocra_html_token token;
+    read_token next;
+    mocra_html_token *token = &next.token;
+    bool is_read = false;
     do {
         builder.tokenizer.in_foreign_content =
             is_xml || (builder.depth > 0 && builder_current(&builder)->start.space != MOCRA_HTML_SPACE_HTML);
-        token_start start = {builder.tokenizer.at, builder.tokenizer.state};
-        next_token(&builder.tokenizer, &token);
-        mocra_html_element element = element_of(&builder.tokenizer, &token);
-        if (recorder != NULL && !link_recorder_follow(recorder, &builder.tokenizer, start, &token, element))
+        if (!is_read) {
+            next.start = (token_start){builder.tokenizer.at, builder.tokenizer.state};
+            next_token(&builder.tokenizer, token);
+            next.element = element_of(&builder.tokenizer, token);
+        }
+        if (recorder != NULL &&
+            !link_recorder_follow(recorder, &builder.tokenizer, next.start, token, next.element))
             recorder = NULL;
-        if (token.kind == MOCRA_HTML_COMMENT) {
+        if (token->kind == MOCRA_HTML_COMMENT) {
             builder.follows_comment = true;
             continue;
         }
-        treat(&builder, &token, element);
-        if (is_xml && token.kind == MOCRA_HTML_START_TAG && token.closes_itself)
-            end_itself(&builder, &token, element);
-        if (is_in_flow(&builder, recorder))
-            take_flow(&builder, recorder == NULL || recorder->is_idle, !is_xml);
-    } while (token.kind != MOCRA_HTML_END && !tree->is_cut);
+        treat(&builder, token, next.element);
+        if (is_xml && token->kind == MOCRA_HTML_START_TAG && token->closes_itself)
+            end_itself(&builder, token, next.element);
+        is_read = is_in_flow(&builder, recorder) &&
+                  take_flow(&builder, recorder == NULL || recorder->is_idle, !is_xml, &next);
+    } while (token->kind != MOCRA_HTML_END && !tree->is_cut);
     if (recorder != NULL) recorder->out->is_complete = !tree->is_cut;
 }

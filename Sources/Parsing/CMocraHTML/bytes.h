@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #if defined(__SSE2__)
 #include <emmintrin.h>
@@ -108,6 +109,12 @@ MOCRA_INLINE uint32_t find_either(const uint8_t *data, size_t at, size_t end, ui
 
 MOCRA_INLINE uint32_t find_byte(const uint8_t *data, uint32_t at, uint32_t end, uint8_t byte) {
     return find_either(data, at, end, byte, byte);
+}
+
+// As `find_byte`, for long distances: memchr uses the processor's widest vectors, but is slower to start.
+static inline uint32_t find_far(const uint8_t *data, size_t at, size_t end, uint8_t byte) {
+    const uint8_t *found = memchr(data + at, byte, end - at);
+    return (uint32_t)(found != NULL ? (size_t)(found - data) : end);
 }
 
 #endif

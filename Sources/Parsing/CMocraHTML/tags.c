@@ -13,7 +13,14 @@ typedef struct indexer {
     uint32_t tag_capacity;
     uint32_t attribute_count;
     uint32_t attribute_capacity;
+    uint32_t listed_capacity;
 } indexer;
+
+static const bool is_listed[MOCRA_HTML_ELEMENTS_END] = {
+    [MOCRA_HTML_HTML] = true, [MOCRA_HTML_BODY] = true, [MOCRA_HTML_BASE] = true,   [MOCRA_HTML_TITLE] = true,
+    [MOCRA_HTML_META] = true, [MOCRA_HTML_LINK] = true, [MOCRA_HTML_SCRIPT] = true, [MOCRA_HTML_MAIN] = true,
+    [MOCRA_HTML_H1] = true,   [MOCRA_HTML_H2] = true,   [MOCRA_HTML_H3] = true,
+};
 
 const char *mocra_html_name_text(mocra_html_name name) {
 #define TEXT_ROW(NAME, SWIFT, TEXT) TEXT,
@@ -102,6 +109,17 @@ static bool add_tag(indexer *indexer, mocra_html_range attributes) {
     return true;
 }
 
+static bool list(indexer *indexer, uint32_t node) {
+    mocra_html_tags *index = indexer->index;
+    if (index->listed_count == indexer->listed_capacity) {
+        uint32_t *listed = grown(index->listed, &indexer->listed_capacity, sizeof *listed);
+        if (listed == NULL) return false;
+        index->listed = listed;
+    }
+    index->listed[index->listed_count++] = node;
+    return true;
+}
+
 static bool add_tags(indexer *indexer) {
     // The latest node with each hash of a tag's bytes.
     uint32_t recent[1 << RECENT_BITS] = {0}, *numbers = indexer->index->numbers;
@@ -112,6 +130,8 @@ static bool add_tags(indexer *indexer) {
         const mocra_html_node *item = &nodes[node];
         numbers[node] = 0;
         if (item->is_text) continue;
+        indexer->index->element_count++;
+        if (is_listed[item->element] && !list(indexer, node)) return false;
         // An implied element has no tag, and `html` and `body` may have the attributes of another.
         if (item->content.end == item->attributes.start && item->content.start < item->content.end) {
             const uint8_t *own = data + item->content.start;
@@ -139,12 +159,15 @@ static mocra_html_tags *build(const mocra_html_tree *tree) {
         .index = index,
         .tag_capacity = tree->count / 8 + CAPACITY_MIN,
         .attribute_capacity = tree->count / 4 + CAPACITY_MIN,
+        .listed_capacity = 2 * CAPACITY_MIN,
     };
     index->tags = malloc(indexer.tag_capacity * sizeof *index->tags);
     index->attributes = malloc(indexer.attribute_capacity * sizeof *index->attributes);
-    if (index->tags != NULL && index->attributes != NULL) {
+    index->listed = malloc(indexer.listed_capacity * sizeof *index->listed);
+    if (index->tags != NULL && index->attributes != NULL && index->listed != NULL) {
         index->tags[0] = (mocra_html_tag){0};
-        index->count = 1;
+        index->count = index->element_count = 1;
+        index->listed_count = 0;
         if (add_tags(&indexer)) return index;
     }
     mocra_html_tags_free(index);
@@ -164,5 +187,6 @@ void mocra_html_tags_free(mocra_html_tags *tags) {
     if (tags == NULL) return;
     free(tags->tags);
     free(tags->attributes);
+    free(tags->listed);
     free(tags);
 }

@@ -104,15 +104,22 @@ MOCRA_VECTOR static inline size_t clean_block_length(block bytes) {
 
 // The length of a clean prefix, which ends within a block of the first error or the end.
 MOCRA_VECTOR static size_t clean_blocks_length(const uint8_t *data, size_t length) {
-    enum { PREFETCH_BYTES = 2048 };
+    enum { PREFETCH_BYTES = 2048, STRIDE_BLOCKS = 4, STRIDE_BYTES = STRIDE_BLOCKS * BLOCK_BYTES };
     size_t at = 0;
     while (at + BLOCK_BYTES <= length) {
         // This is the first pass over a body, which has often left the cache since it was inflated.
-        __builtin_prefetch((const void *)((uintptr_t)data + at + PREFETCH_BYTES));
-        block bytes = load(data + at);
-        size_t step = __builtin_expect(is_plain_ascii(bytes), true) ? BLOCK_BYTES : clean_block_length(bytes);
-        if (step == 0) break;
-        at += step;
+        for (size_t i = 0; i < STRIDE_BLOCKS; i++)
+            __builtin_prefetch((const void *)((uintptr_t)data + at + PREFETCH_BYTES + i * BLOCK_BYTES));
+        size_t end = at + STRIDE_BYTES;
+        if (__builtin_expect(end <= length && is_plain_ascii(data + at, STRIDE_BLOCKS), true)) {
+            at = end;
+            continue;
+        }
+        while (at < end && at + BLOCK_BYTES <= length) {
+            size_t step = is_plain_ascii(data + at, 1) ? BLOCK_BYTES : clean_block_length(load(data + at));
+            if (step == 0) return at;
+            at += step;
+        }
     }
     return at;
 }

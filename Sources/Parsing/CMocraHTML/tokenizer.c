@@ -38,11 +38,8 @@ static bool starts_with(const mocra_html_tokenizer *tokenizer, uint32_t at, cons
 
 __attribute__((noinline)) bool html_next_other_attribute(const uint8_t *data, uint32_t *at, uint32_t end,
                                                          mocra_html_attribute *out) {
-    // An attribute on a line of its own has the usual form after its indentation.
-    uint32_t start = skip_indentation(data, *at, end);
-    if (start > *at) *at = start - 1;
     bool closes_itself;
-    return next_plain_attribute(data, at, end, out) || next_attribute(data, at, end, out, &closes_itself);
+    return next_attribute(data, at, end, out, &closes_itself);
 }
 
 bool mocra_html_attribute_next(const uint8_t *data, uint32_t *at, uint32_t end, mocra_html_attribute *out) {
@@ -65,6 +62,7 @@ static bool ends_text(const mocra_html_tokenizer *tokenizer, uint32_t at) {
     const uint8_t *data = tokenizer->data + at;
     if (length == 0 || tokenizer->length - at < length + 3 || data[1] != '/') return false;
     if (!is(data[2 + length], ENDS_TAG_NAME)) return false;
+    if (memcmp(data + 2, tokenizer->last_name, length) == 0) return true;
     for (uint32_t i = 0; i < length; i++)
         if (lower(data[2 + i]) != lower(tokenizer->last_name[i])) return false;
     return true;
@@ -214,11 +212,8 @@ static uint32_t script_end(const mocra_html_tokenizer *tokenizer) {
     unsigned dashes = 0;
     while (at < length) {
         if (!escaped) {
-            // Scripts are long, and memchr uses the processor's widest vectors.
-            const uint8_t *found = memchr(data + at, '<', length - at);
-            if (found == NULL) return length;
-            at = (uint32_t)(found - data);
-            if (ends_text(tokenizer, at)) return at;
+            at = find_far(data, at, length, '<');
+            if (at == length || ends_text(tokenizer, at)) return at;
             escaped = starts_with(tokenizer, at, "<!--", 4);
             dashes = 2;
             at += escaped ? 4 : 1;
@@ -246,10 +241,9 @@ static uint32_t script_end(const mocra_html_tokenizer *tokenizer) {
 }
 
 static uint32_t text_end(const mocra_html_tokenizer *tokenizer) {
-    const uint8_t *data = tokenizer->data;
     uint32_t at = tokenizer->at;
     if (tokenizer->state == MOCRA_HTML_IN_SCRIPT) return script_end(tokenizer);
-    while ((at = find_byte(data, at, tokenizer->length, '<')) < tokenizer->length &&
+    while ((at = find_far(tokenizer->data, at, tokenizer->length, '<')) < tokenizer->length &&
            !ends_text(tokenizer, at))
         at++;
     return at;

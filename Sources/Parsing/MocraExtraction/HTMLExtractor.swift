@@ -46,7 +46,7 @@ package enum HTMLExtractor {
         var builder = PageFactsBuilder(
             limits: ExtractionLimits(), queryEncoding: document.queryEncoding,
             linksExpected: unsafe Int(recorded.count))
-        var page = HTMLPage(isXML: isXML, readsLinks: true)
+        let page = HTMLPage(isXML: isXML, readsLinks: true)
         for index in unsafe 0..<Int(recorded.count) {
             unsafe page.take(recorded.tokens[index], data, &builder)
         }
@@ -72,7 +72,7 @@ package enum HTMLExtractor {
         unsafe HTMLText.with(bytes, charset: charset) { text, queryEncoding in
             var builder = PageFactsBuilder(
                 limits: limits, queryEncoding: queryEncoding, linksExpected: text.count / 128)
-            var page = HTMLPage(isXML: isXML, readsLinks: readsLinks)
+            let page = HTMLPage(isXML: isXML, readsLinks: readsLinks)
             unsafe page.read(text, into: &builder)
             return builder
         }
@@ -85,16 +85,8 @@ private struct HTMLPage {
     let readsLinks: Bool
     /// The number of `srcdoc` attributes around the text. Only the links of such a document count.
     var nesting: Int = 0
-    /// Buffers for decoded values, one for each value that is needed at the same time.
-    private var scratch: [UInt8] = []
-    private var otherScratch: [UInt8] = []
 
-    init(isXML: Bool, readsLinks: Bool) {
-        self.isXML = isXML
-        self.readsLinks = readsLinks
-    }
-
-    mutating func read(_ text: UnsafeBufferPointer<UInt8>, into builder: inout PageFactsBuilder) {
+    func read(_ text: UnsafeBufferPointer<UInt8>, into builder: inout PageFactsBuilder) {
         guard let data = text.baseAddress else { return }
         // A reader has kilobytes of contexts, which need no zeroing.
         unsafe withUnsafeTemporaryAllocation(of: mocra_html_reader.self, capacity: 1) { memory in
@@ -105,7 +97,7 @@ private struct HTMLPage {
         }
     }
 
-    private mutating func read(
+    private func read(
         _ reader: UnsafeMutablePointer<mocra_html_reader>, _ data: UnsafePointer<UInt8>,
         into builder: inout PageFactsBuilder
     ) {
@@ -127,7 +119,7 @@ private struct HTMLPage {
 
     /// Handles any token but a start tag in a template. link_tokens.c must record all that have an effect.
     @inline(__always)
-    mutating func take(
+    func take(
         _ read: mocra_html_link_token, _ data: UnsafePointer<UInt8>, _ builder: inout PageFactsBuilder
     ) {
         switch read.token.kind {
@@ -136,13 +128,12 @@ private struct HTMLPage {
         case MOCRA_HTML_END_TAG:
             if read.element == MOCRA_HTML_TITLE, !read.is_foreign { builder.titleClosed() }
         case MOCRA_HTML_TEXT where builder.isTitleOpen:
-            unsafe scratch.decode(data, read.token.content, read.token.form)
-            builder.text(scratch.span)
+            unsafe withDecoded(data, read.token.content, as: read.token.form) { builder.text($0) }
         default: break
         }
     }
 
-    private mutating func started(
+    private func started(
         _ element: mocra_html_element, _ token: mocra_html_token, _ data: UnsafePointer<UInt8>,
         isForeign: Bool, _ builder: inout PageFactsBuilder
     ) {
@@ -170,8 +161,7 @@ private struct HTMLPage {
             }
         case MOCRA_HTML_BASE:
             guard let href = found[MOCRA_HTML_WITH_HREF] else { return }
-            unsafe scratch.decode(data, href, MOCRA_HTML_FORM_ATTRIBUTE)
-            builder.base(href: scratch.span)
+            unsafe withDecoded(data, href) { builder.base(href: $0) }
         default: break
         }
     }
@@ -187,15 +177,14 @@ private struct HTMLPage {
                 start: data + Int(attribute.name.start), count: Int(attribute.name.end - attribute.name.start)
             )
             guard unsafe name.span.equals(ignoringCase: "srcdoc") else { continue }
-            var text: [UInt8] = []
-            unsafe text.decode(data, attribute.value, MOCRA_HTML_FORM_ATTRIBUTE)
-            var inner = HTMLPage(isXML: false, readsLinks: true)
-            inner.nesting = nesting + 1
-            return unsafe text.withUnsafeBufferPointer { unsafe inner.read($0, into: &builder) }
+            let inner = HTMLPage(isXML: false, readsLinks: true, nesting: nesting + 1)
+            return unsafe withDecoded(data, attribute.value) { text in
+                unsafe text.withUnsafeBufferPointer { unsafe inner.read($0, into: &builder) }
+            }
         }
     }
 
-    private mutating func meta(
+    private func meta(
         _ found: HTMLLinkAttributes, _ data: UnsafePointer<UInt8>, _ builder: inout PageFactsBuilder
     ) {
         unsafe with(found, data, MOCRA_HTML_WITH_HTTP_EQUIV, MOCRA_HTML_WITH_CONTENT, &builder) {
@@ -206,37 +195,28 @@ private struct HTMLPage {
         }
     }
 
-    private mutating func refer(
+    private func refer(
         _ kind: PageLink.Kind, _ attribute: mocra_html_link_attribute,
         or other: mocra_html_link_attribute? = nil, _ found: HTMLLinkAttributes,
         _ data: UnsafePointer<UInt8>, _ builder: inout PageFactsBuilder
     ) {
         guard let url = found[attribute] ?? other.flatMap({ found[$0] }) else { return }
-        let written = unsafe UnsafeBufferPointer(
-            start: data + Int(url.start), count: Int(url.end - url.start))
-        if found[MOCRA_HTML_WITH_REL] == nil,
-            unsafe mocra_html_text_is_plain(written.baseAddress, written.count, MOCRA_HTML_FORM_ATTRIBUTE)
-        {
-            return unsafe builder.reference(kind, to: written.span, rel: nil)
+        unsafe withDecoded(data, url) { url in
+            guard let rel = found[MOCRA_HTML_WITH_REL] else {
+                return builder.reference(kind, to: url, rel: nil)
+            }
+            unsafe withDecoded(data, rel) { builder.reference(kind, to: url, rel: $0) }
         }
-        unsafe scratch.decode(data, url, MOCRA_HTML_FORM_ATTRIBUTE)
-        guard let rel = found[MOCRA_HTML_WITH_REL] else {
-            return builder.reference(kind, to: scratch.span, rel: nil)
-        }
-        unsafe otherScratch.decode(data, rel, MOCRA_HTML_FORM_ATTRIBUTE)
-        builder.reference(kind, to: scratch.span, rel: otherScratch.span)
     }
 
     /// Calls `body` with both attributes if the tag has both.
-    private mutating func with(
+    private func with(
         _ found: HTMLLinkAttributes, _ data: UnsafePointer<UInt8>, _ first: mocra_html_link_attribute,
         _ second: mocra_html_link_attribute, _ builder: inout PageFactsBuilder,
         _ body: (inout PageFactsBuilder, Span<UInt8>, Span<UInt8>) -> Void
     ) {
         guard let one = found[first], let other = found[second] else { return }
-        unsafe scratch.decode(data, one, MOCRA_HTML_FORM_ATTRIBUTE)
-        unsafe otherScratch.decode(data, other, MOCRA_HTML_FORM_ATTRIBUTE)
-        body(&builder, scratch.span, otherScratch.span)
+        unsafe withDecoded(data, one) { one in unsafe withDecoded(data, other) { body(&builder, one, $0) } }
     }
 }
 
@@ -264,26 +244,25 @@ private struct HTMLLinkAttributes {
     }
 }
 
-extension [UInt8] {
-    /// Longer values are truncated. No useful value is that long, and copying a huge one would be wasteful.
-    private static var valueBytesMax: Int { 1 << 20 }
-
-    /// Replaces the contents with a decoded range of the source. Reuses the capacity if the range needs no
-    /// decoding.
-    fileprivate mutating func decode(
-        _ data: UnsafePointer<UInt8>, _ range: mocra_html_range, _ form: mocra_html_form
-    ) {
-        let length = Swift.min(Int(range.end - range.start), Self.valueBytesMax)
-        let start = unsafe data + Int(range.start)
-        removeAll(keepingCapacity: true)
-        if unsafe mocra_html_text_is_plain(start, length, form) {
-            unsafe append(contentsOf: UnsafeBufferPointer(start: start, count: length))
-            return
-        }
-        let capacity = length * Int(MOCRA_HTML_TEXT_GROWTH_MAX)
-        self = unsafe [UInt8](unsafeUninitializedCapacity: capacity) { buffer, count in
-            guard let out = buffer.baseAddress else { return }
-            count = unsafe mocra_html_text_decode(start, length, form, out)
-        }
+/// Calls `body` with the meaning of a range of the source. Most ranges need no decoding, and are not copied.
+@inline(__always)
+private func withDecoded(
+    _ data: UnsafePointer<UInt8>, _ range: mocra_html_range,
+    as form: mocra_html_form = MOCRA_HTML_FORM_ATTRIBUTE,
+    _ body: (Span<UInt8>) -> Void
+) {
+    // Longer values are truncated. No useful value is that long, and decoding a huge one would be wasteful.
+    let bytesMax = 1 << 20
+    let length = min(Int(range.end - range.start), bytesMax)
+    let start = unsafe data + Int(range.start)
+    if unsafe mocra_html_text_is_plain(start, length, form) {
+        let written = unsafe UnsafeBufferPointer(start: start, count: length)
+        return unsafe body(written.span)
     }
+    let capacity = length * Int(MOCRA_HTML_TEXT_GROWTH_MAX)
+    let decoded = unsafe [UInt8](unsafeUninitializedCapacity: capacity) { buffer, count in
+        guard let out = buffer.baseAddress else { return }
+        count = unsafe mocra_html_text_decode(start, length, form, out)
+    }
+    body(decoded.span)
 }

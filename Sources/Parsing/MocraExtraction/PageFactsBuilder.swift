@@ -53,18 +53,17 @@ struct PageFactsBuilder {
     mutating func reference(_ kind: PageLink.Kind, to url: Span<UInt8>, rel: Span<UInt8>?) {
         // An empty src shows about:blank (HTML Standard, section 7.3.2.1); an empty href is the page itself.
         if url.isEmpty, kind == .iframe || kind == .frame { return }
-        append(kind, url, nofollow: rel?.containsToken("nofollow") ?? false)
+        append(kind, url, nofollow: rel?.relations.isNofollow ?? false)
     }
 
-    /// A `link` element. "previous" is an old name of "prev" (HTML Standard, section 4.6.7.16).
+    /// A `link` element.
     mutating func link(rel: Span<UInt8>, href: Span<UInt8>) {
         guard !href.isEmpty else { return }
-        if rel.containsToken("canonical"), canonicals.count < Self.canonicalsMax, fits(href) {
+        let relations = rel.relations
+        if relations.isCanonical, canonicals.count < Self.canonicalsMax, fits(href) {
             canonicals.append(store(href))
         }
-        if rel.containsToken("next") || rel.containsToken("prev") || rel.containsToken("previous") {
-            append(.link, href, nofollow: rel.containsToken("nofollow"))
-        }
+        if relations.isNeighbour { append(.link, href, nofollow: relations.isNofollow) }
     }
 
     /// Adds the URL of a `meta http-equiv=refresh` element as a link.
@@ -219,5 +218,24 @@ struct PageFactsBuilder {
 
     private static func copy(_ bytes: Span<UInt8>) -> [UInt8] {
         unsafe bytes.withUnsafeBufferPointer { unsafe Array($0) }
+    }
+}
+
+extension Span<UInt8> {
+    /// What a `rel` attribute says. "previous" is an old name of "prev" (HTML Standard, section 4.6.7.16).
+    fileprivate var relations: (isCanonical: Bool, isNeighbour: Bool, isNofollow: Bool) {
+        var found = (isCanonical: false, isNeighbour: false, isNofollow: false)
+        var end = 0
+        while case let start = skippingWhitespace(from: end), start < count {
+            end = start + 1
+            while end < count, !ASCII.isWhitespace(self[end]) { end += 1 }
+            @inline(__always) func isToken(_ token: StaticString) -> Bool {
+                end - start == token.utf8CodeUnitCount && hasPrefix(ignoringCase: token, at: start)
+            }
+            if isToken("canonical") { found.isCanonical = true }
+            if isToken("next") || isToken("prev") || isToken("previous") { found.isNeighbour = true }
+            if isToken("nofollow") { found.isNofollow = true }
+        }
+        return found
     }
 }

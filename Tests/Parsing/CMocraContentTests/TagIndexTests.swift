@@ -35,4 +35,24 @@ import Testing
             #expect(values() == direct)
         }
     }
+
+    @Test("the index lists every searched element in order, also beyond its first capacity")
+    func listed() throws {
+        var html = String(repeating: "<h3>a</h3><p>b<meta><h4>c</h4>", count: 200)
+        try html.withUTF8 { bytes in
+            let tree = UnsafeMutablePointer<mocra_html_tree>.allocate(capacity: 1)
+            defer { unsafe tree.deallocate() }
+            try #require(unsafe mocra_html_tree_init(tree, bytes.baseAddress, bytes.count, false) == 0)
+            defer { unsafe mocra_html_tree_free(tree) }
+            let tags = unsafe mocra_html_tree_tags(tree)!.pointee
+            let elements = unsafe (0..<Int(tags.listed_count)).map {
+                mocra_html_element(UInt32(unsafe tree.pointee.nodes[Int(tags.listed[$0])].element))
+            }
+            let repeated = repeatElement([MOCRA_HTML_H3, MOCRA_HTML_META], count: 200).joined()
+            #expect(elements == [MOCRA_HTML_HTML, MOCRA_HTML_BODY] + repeated)
+            // The document, html, head and body are implied.
+            let count = unsafe tags.element_count
+            #expect(count == 4 + 4 * 200)
+        }
+    }
 }

@@ -14,7 +14,7 @@ import Testing
         ] as [[UInt8]])
     func agreesWithTheStandardLibrary(sequence: [UInt8]) {
         for filler in ["a", "é", "語"] {
-            for count in 0..<140 {
+            for count in 0..<(filler == "a" ? 600 : 140) {
                 let padding = Array(("é" + String(repeating: filler, count: count)).utf8)
                 let bytes = padding + sequence + padding
                 let isClean = TextDecoder.isCleanUTF8(bytes.span)

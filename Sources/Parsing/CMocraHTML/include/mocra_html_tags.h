@@ -80,7 +80,13 @@ typedef struct mocra_html_tag {
 typedef struct mocra_html_tags {
     mocra_html_tag *tags;
     mocra_html_indexed_attribute *attributes;
+    // The nodes of the elements that readers search the whole page for, in ascending order: html, body, base,
+    // title, meta, link, script, main, and h1 to h3.
+    uint32_t *listed;
+    uint32_t listed_count;
     uint32_t count;
+    // The nodes that are no text, with the document.
+    uint32_t element_count;
     // By node. The document and the texts have tag 0, which has no attributes.
     uint32_t numbers[];
 } mocra_html_tags;
