@@ -35,6 +35,22 @@ struct LaneTests {
         }
     }
 
+    @Test(
+        "selection reads the words of a class name at every position",
+        arguments: [
+            ("sidebar", false), ("leftSIDEBAR", false), ("a-footer", false), ("no footer", false),
+            ("w-[1px] sidebar", false), ("no-footer", true), ("no-a-footer", true), ("sidebar-[1px]", true),
+            ("md:text-sidebar", true), ("siDebar", true),
+        ])
+    func hints(name: String, isKept: Bool) {
+        for x in Self.paddings {
+            for classes in ["\(x) \(name)", "\(x) \(name) \(x)"] {
+                let page = SelectedPage("<p>The ferry leaves at noon.<div class='\(classes)'>Tides</div>")
+                #expect(page.has("Tides") == isKept, "\(classes)")
+            }
+        }
+    }
+
     @Test("attributes are read after indentation of any length")
     func indentation() {
         for count in 0..<40 {

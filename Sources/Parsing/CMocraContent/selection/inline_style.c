@@ -30,13 +30,24 @@ static unsigned read_declaration(byte_span name, byte_span value) {
                : 0;
 }
 
+// The place of the next colon, semicolon or ampersand, or the length.
+static size_t next_sign(byte_span text, size_t at) {
+    for (; at < text.length; at += BYTE_LANES) {
+        byte_lanes bytes = lanes_load(text.data + at, text.length - at);
+        unsigned signs = lanes_between(bytes, ':', ';') | lanes_between(bytes, '&', '&');
+        if (signs != 0) return at + (size_t)__builtin_ctz(signs);
+    }
+    return text.length;
+}
+
 unsigned mocra_content_read_style(const uint8_t *data, size_t length) {
     unsigned found = 0;
     for (byte_span rest = {data, length}; rest.length > 0;) {
         // The semicolon of a character reference, such as the &quot; around a font's name, ends nothing.
         size_t end = 0, colon = 0;
-        for (bool is_reference = false; end < rest.length && (rest.data[end] != ';' || is_reference); end++) {
-            if (rest.data[end] > ';') continue;
+        for (bool is_reference = false;; end++) {
+            end = next_sign(rest, end);
+            if (end == rest.length || (rest.data[end] == ';' && !is_reference)) break;
             is_reference = rest.data[end] == '&' || (is_reference && rest.data[end] != ';');
             if (rest.data[end] == ':' && colon == 0) colon = end;
         }

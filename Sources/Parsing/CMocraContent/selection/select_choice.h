@@ -84,9 +84,6 @@ typedef struct select_box_state {
     uint32_t invitations;
     // Blocks whose text is all in links.
     uint32_t link_blocks;
-    bool has_code;
-    bool has_table;
-    bool has_header_cell;
     uint32_t rows;
     uint32_t cells;
     uint32_t items;
@@ -95,6 +92,9 @@ typedef struct select_box_state {
     // Those, and all other fields for text.
     uint32_t text_fields;
     uint32_t checkboxes;
+    bool has_code;
+    bool has_table;
+    bool has_header_cell;
 } select_box_state;
 
 typedef struct select_choice {

@@ -58,6 +58,8 @@ static bool is_frame(const select_choice *choice, uint32_t index, bool is_in_mai
     const select_box *box = &choice->outline->boxes[index];
     const select_totals *totals = &box->totals;
     uint64_t tags = box->hints & MOCRA_FRAME_TAGS, names = box->hints & MOCRA_FRAME_NAMES;
+    uint64_t headers = box->hints & (MOCRA_HINT(HEADER) | MOCRA_HINT(TOP));
+    if ((tags | names | headers) == 0) return false;
     // Documentation marks notes and footnotes as asides.
     if (is_in_main && (box->hints & MOCRA_HINT(TECHNICAL)) != 0) tags &= ~MOCRA_HINT(ASIDE);
     const uint8_t *strengths = select_strengths(choice->layout, index);
@@ -72,8 +74,7 @@ static bool is_frame(const select_choice *choice, uint32_t index, bool is_in_mai
     bool is_in_card = places[places[box->parent].item].twins >= SELECT_CARDS_MIN &&
                       box->first_block > choice->layout->headline;
     bool is_subheading = box->element != MOCRA_HTML_H1 && select_is_heading(box->element);
-    if (!is_in_main && !is_in_card && !is_subheading)
-        names |= box->hints & (MOCRA_HINT(HEADER) | MOCRA_HINT(TOP));
+    if (!is_in_main && !is_in_card && !is_subheading) names |= headers;
     // A class name on a box with the headline or most of the prose describes the layout.
     bool is_wrapper = (select_box_has(box, choice->layout->headline) && totals->link_size < totals->size) ||
                       totals->prose_size > choice->outline->boxes[0].totals.prose_size / 2 + 200;

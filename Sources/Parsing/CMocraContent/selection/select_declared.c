@@ -150,8 +150,10 @@ static int keep_passages(select_choice *choice, const select_passages *passages)
         .choice = choice,
         .missing_sizes = calloc(outline->box_count, sizeof *matcher.missing_sizes),
     };
-    bool is_allocated = mocra_select_runs_init(&matcher.runs, outline, passages->length) == 0 &&
-                        matcher.missing_sizes != NULL;
+    bool is_allocated =
+        mocra_select_runs_init(&matcher.runs, outline) == 0 &&
+        mocra_select_add_slots(&matcher.runs, passages->length + outline->boxes[0].totals.size) == 0 &&
+        matcher.missing_sizes != NULL;
     if (is_allocated) {
         // A block may show several passages, divided by line breaks.
         mocra_select_mark_runs(&matcher.runs, (byte_span){passages->letters, passages->length}, RUN_DECLARED);

@@ -88,9 +88,11 @@ static struct select_cached_name *read_name(select_classifier *classifier, byte_
     mocra_html_range key = {start, start + (uint32_t)name.length};
     markup_slot slot = markup_cache_find(&classifier->names, classifier->source, key);
     struct select_cached_name *result = &classifier->name_results[slot.index];
-    if (!slot.is_filled)
-        *result = (struct select_cached_name){
-            .hints = mocra_select_name_hints(classifier->hints, name.data, name.length)};
+    if (slot.is_filled) return result;
+    size_t readable =
+        name.data + name.length < classifier->end ? (size_t)(classifier->end - name.data) : name.length;
+    *result = (struct select_cached_name){
+        .hints = mocra_select_name_hints(classifier->hints, name.data, name.length, readable)};
     return result;
 }
 
@@ -99,9 +101,15 @@ static void hash_first_class(byte_span name, struct select_cached_name *result) 
     uint32_t factor = 1, term = 0;
     size_t at = 0;
     while (at < name.length && name.data[at] <= ' ') at++;
-    for (; at < name.length && name.data[at] > ' ' && (name.data[at] < '0' || name.data[at] > '9'); at++) {
-        factor *= 33;
-        term = term * 33 + name.data[at];
+    for (unsigned run = BYTE_LANES; run == BYTE_LANES; at += run) {
+        byte_lanes bytes = lanes_load(name.data + at, name.length - at);
+        run = (unsigned)__builtin_ctz(lanes_between(bytes, 0, ' ') | lanes_between(bytes, '0', '9') |
+                                      1u << BYTE_LANES);
+#pragma unroll 4
+        for (size_t index = at; index < at + run; index++) {
+            factor *= 33;
+            term = term * 33 + name.data[index];
+        }
     }
     result->factor = factor;
     result->term = term;
@@ -238,8 +246,7 @@ static bool is_admonition(byte_span classes) {
            span_contains(classes, "caution") || span_contains(classes, "warning");
 }
 
-__attribute__((noinline)) static void classify(select_classifier *classifier, const mocra_html_tree *tree,
-                                               select_box *box) {
+void mocra_select_read_tag(select_classifier *classifier, const mocra_html_tree *tree, select_box *box) {
     const mocra_html_node *node = &tree->nodes[box->node];
     box->element = node->element;
     box->signature = node->element;
@@ -277,35 +284,4 @@ __attribute__((noinline)) static void classify(select_classifier *classifier, co
     const uint64_t hidden = MOCRA_HINT(HIDDEN) | MOCRA_HINT(ARIA_HIDDEN);
     if ((box->hints & hidden) != 0 && span_is(role, "tabpanel")) box->hints &= ~hidden;
     if (node->element == MOCRA_HTML_ASIDE && is_admonition(classes)) box->hints &= ~MOCRA_HINT(ASIDE);
-}
-
-void mocra_select_classify(select_classifier *classifier, const mocra_html_tree *tree, select_box *box) {
-    uint32_t number = classifier->tags->numbers[box->node];
-    struct select_cached_tag *tag = &classifier->tag_results[number % SELECT_CACHED_TAGS];
-    if (tag->number != number) {
-        classify(classifier, tree, box);
-        *tag = (struct select_cached_tag){
-            .hints = box->hints,
-            .number = number,
-            .signature = box->signature,
-            .is_inline = box->is_inline,
-            .is_opaque = box->is_opaque,
-            .names_notice = box->names_notice,
-            .links_to_fragment = box->links_to_fragment,
-            .links_to_host = box->links_to_host,
-            .links_to_document = box->links_to_document,
-            .microdata = box->microdata,
-        };
-        return;
-    }
-    box->element = tree->nodes[box->node].element;
-    box->hints = tag->hints;
-    box->signature = tag->signature;
-    box->is_inline = tag->is_inline;
-    box->is_opaque = tag->is_opaque;
-    box->names_notice = tag->names_notice;
-    box->links_to_fragment = tag->links_to_fragment;
-    box->links_to_host = tag->links_to_host;
-    box->links_to_document = tag->links_to_document;
-    box->microdata = tag->microdata;
 }

@@ -9,9 +9,17 @@
 
 enum { SELECT_CACHED_TAGS = 512 };
 
+// The one-byte fields of a box that its tag decides.
+enum {
+    SELECT_FLAGS_START = offsetof(select_box, element),
+    SELECT_FLAGS_END = offsetof(select_box, is_in_link)
+};
+
 typedef struct select_classifier {
     const select_dictionary *hints;
     const uint8_t *source;
+    // The bytes after a name may be read up to here.
+    const uint8_t *end;
     // The values of `class`, `id` and the like.
     markup_cache names;
     struct select_cached_name {
@@ -30,17 +38,29 @@ typedef struct select_classifier {
         uint64_t hints;
         uint32_t number;
         uint32_t signature;
-        bool is_inline;
-        bool is_opaque;
-        bool names_notice;
-        bool links_to_fragment;
-        bool links_to_host;
-        bool links_to_document;
-        uint8_t microdata;
+        uint8_t flags[SELECT_FLAGS_END - SELECT_FLAGS_START];
     } tag_results[SELECT_CACHED_TAGS];
 } select_classifier;
 
+// `select_classify` without its cache.
+void mocra_select_read_tag(select_classifier *classifier, const mocra_html_tree *tree, select_box *box);
+
 // Fills in the hints, signature, display and link kind of `box`, whose `node` is set.
-void mocra_select_classify(select_classifier *classifier, const mocra_html_tree *tree, select_box *box);
+static inline void select_classify(select_classifier *classifier, const mocra_html_tree *tree,
+                                   select_box *box) {
+    uint32_t number = classifier->tags->numbers[box->node];
+    struct select_cached_tag *tag = &classifier->tag_results[number % SELECT_CACHED_TAGS];
+    if (tag->number == number) {
+        box->hints = tag->hints;
+        box->signature = tag->signature;
+        memcpy((uint8_t *)box + SELECT_FLAGS_START, tag->flags, sizeof tag->flags);
+        return;
+    }
+    mocra_select_read_tag(classifier, tree, box);
+    tag->hints = box->hints;
+    tag->number = number;
+    tag->signature = box->signature;
+    memcpy(tag->flags, (uint8_t *)box + SELECT_FLAGS_START, sizeof tag->flags);
+}
 
 #endif

@@ -10,6 +10,7 @@
 
 enum {
     PAGE_FEATURES = 23 + PAGE_KIND_COUNT,
+    LEAD_FEATURES = 3,
     GENRE_FEATURES = 7 + 2 * GENRE_COUNT,
     // Of a box's ratios, these are about its makeup, and as many more about its wording.
     MAKEUP_RATIOS = 8,
@@ -19,6 +20,7 @@ enum {
 
 typedef float ratio_terms __attribute__((vector_size(RATIOS * sizeof(float))));
 typedef int32_t ratio_integers __attribute__((vector_size(RATIOS * sizeof(int32_t))));
+typedef uint32_t operands __attribute__((vector_size(RATIOS * sizeof(uint32_t))));
 typedef uint8_t ratio_bytes __attribute__((vector_size(RATIOS)));
 
 typedef struct box_features {
@@ -31,24 +33,32 @@ typedef struct box_features {
 // The features that the blocks of a batch share.
 typedef struct shared_features {
     uint8_t page[PAGE_FEATURES];
+    uint8_t lead[LEAD_FEATURES];
     uint8_t genre[GENRE_FEATURES];
     // A cache of the blocks' ancestors. A slot's key is its box's index plus one.
     uint32_t keys[BOX_SLOTS];
     box_features boxes[BOX_SLOTS];
 } shared_features;
 
+// Features of one kind that wait to be computed together. The compiler resolves all the bookkeeping.
+typedef struct pending_features {
+    operands left;
+    operands right;
+    operands places;
+    unsigned count;
+} pending_features;
+
 // Where a block's next feature goes.
 typedef struct feature_row {
     uint8_t *values;
     unsigned feature;
+    pending_features ratios;
+    pending_features counts;
+    pending_features offsets;
 } feature_row;
 
 INLINE void put(feature_row *row, unsigned value) {
     row->values[row->feature++] = value < UINT8_MAX ? (uint8_t)value : UINT8_MAX;
-}
-
-INLINE void put_count(feature_row *row, uint32_t value) {
-    put(row, select_logarithm(value));
 }
 
 INLINE void put_bytes(feature_row *row, const void *values, unsigned count) {
@@ -56,20 +66,12 @@ INLINE void put_bytes(feature_row *row, const void *values, unsigned count) {
     row->feature += count;
 }
 
-// As `select_ratio`, but without branches, and only for whole numbers that are not negative.
-INLINE void put_ratio(feature_row *row, float part, float whole) {
-    whole = whole > 1 ? whole : 1;
-    unsigned ratio = (unsigned)(int)(UINT8_MAX * (part < whole ? part : whole) / whole);
-    put(row, (uint8_t)(ratio | -(unsigned)(part >= whole)));
-}
-
-// As `put_ratio`, for several at once.
-INLINE void put_ratios(feature_row *row, const ratio_terms *parts, const ratio_terms *wholes) {
+// As `select_ratio` for several at once, but only for whole numbers that are not negative.
+INLINE ratio_bytes ratios_of(const ratio_terms *parts, const ratio_terms *wholes) {
     ratio_terms divisors = __builtin_elementwise_max(*wholes, (ratio_terms){0} + 1);
     ratio_terms quotients = UINT8_MAX * __builtin_elementwise_min(*parts, divisors) / divisors;
     ratio_integers ratios = __builtin_convertvector(quotients, ratio_integers) | (*parts >= divisors);
-    ratio_bytes bytes = __builtin_convertvector(ratios, ratio_bytes);
-    put_bytes(row, &bytes, sizeof bytes);
+    return __builtin_convertvector(ratios, ratio_bytes);
 }
 
 INLINE void put_flag(feature_row *row, bool is_set) {
@@ -81,10 +83,62 @@ INLINE void put_coarse(feature_row *row, float part, float whole) {
     put(row, select_ratio(part, whole) & 0xe0);
 }
 
+// As `select_logarithm` for several at once.
+INLINE void take_logarithms(operands *values) {
+    operands exact = __builtin_elementwise_min(*values, (operands){0} + (UINT32_MAX - 1)) + 1;
+    // A zero below the leading bits keeps the conversion from rounding them up.
+    operands bits = (operands) __builtin_convertvector(exact & ~(exact >> 8), ratio_terms);
+    *values = (bits >> 20) - 8 * 127;
+}
+
+// Reserves the next feature. Returns whether the vectors are full.
+INLINE bool defer(feature_row *row, pending_features *pending, uint32_t left, uint32_t right) {
+    pending->left[pending->count] = left;
+    pending->right[pending->count] = right;
+    pending->places[pending->count] = row->feature++;
+    return ++pending->count == RATIOS;
+}
+
+INLINE void fill_in(feature_row *row, pending_features *pending, ratio_bytes results) {
+#pragma unroll
+    for (unsigned lane = 0; lane < RATIOS; lane++)
+        if (lane < pending->count) row->values[pending->places[lane]] = results[lane];
+    *pending = (pending_features){0};
+}
+
+INLINE void finish_ratios(feature_row *row) {
+    ratio_terms parts = __builtin_convertvector(row->ratios.left, ratio_terms);
+    ratio_terms wholes = __builtin_convertvector(row->ratios.right, ratio_terms);
+    fill_in(row, &row->ratios, ratios_of(&parts, &wholes));
+}
+
+INLINE void finish_counts(feature_row *row) {
+    take_logarithms(&row->counts.left);
+    fill_in(row, &row->counts, __builtin_convertvector(row->counts.left, ratio_bytes));
+}
+
+INLINE void finish_offsets(feature_row *row) {
+    operands positions = row->offsets.left, origins = row->offsets.right;
+    // A comparison gives -1 where it holds, which negates a number in these two steps.
+    operands is_before = (operands)(positions < origins);
+    operands steps = ((positions - origins) ^ is_before) - is_before;
+    take_logarithms(&steps);
+    fill_in(row, &row->offsets,
+            __builtin_convertvector(128 + (steps / 2 ^ is_before) - is_before, ratio_bytes));
+}
+
+INLINE void put_ratio(feature_row *row, uint32_t part, uint32_t whole) {
+    if (defer(row, &row->ratios, part, whole)) finish_ratios(row);
+}
+
+// On a logarithmic scale.
+INLINE void put_count(feature_row *row, uint32_t value) {
+    if (defer(row, &row->counts, value, 0)) finish_counts(row);
+}
+
 // Above 128 if `position` is after `origin`, on a logarithmic scale.
 INLINE void put_offset(feature_row *row, uint32_t position, uint32_t origin) {
-    put(row, position >= origin ? 128u + select_logarithm(position - origin) / 2
-                                : 128u - select_logarithm(origin - position) / 2);
+    if (defer(row, &row->offsets, position, origin)) finish_offsets(row);
 }
 
 // Orders tags roughly from layout to running text, so that one threshold separates related ones.
@@ -125,7 +179,7 @@ static unsigned ending_rank(const select_text *text) {
 INLINE void put_text(feature_row *row, const select_outline *outline, const select_block *block) {
     const select_text *text = &block->text;
     put_count(row, text->size);
-    put_ratio(row, text->size, 16.0f * text->words);
+    put(row, select_ratio(text->size, 16.0f * text->words));
     put_ratio(row, text->capitalized_words, text->words);
     put_ratio(row, text->digits, text->size);
     put_ratio(row, text->symbols, text->words);
@@ -142,7 +196,8 @@ INLINE void put_text(feature_row *row, const select_outline *outline, const sele
     memcpy(&topics, text->topics, sizeof topics);
     ratio_terms counts = 2 * __builtin_convertvector(topics, ratio_terms);
     ratio_terms words = (ratio_terms){0} + (float)(text->words + 1);
-    put_ratios(row, &counts, &words);
+    topics = ratios_of(&counts, &words);
+    put_bytes(row, &topics, sizeof topics);
     put_ratio(row, block->link_size, text->size);
     put(row, block->links);
     put(row, block->fragment_links);
@@ -188,7 +243,8 @@ __attribute__((noinline)) static void describe_box(const select_layout *layout, 
         parts[at] = ratios[at].part;
         wholes[at] = ratios[at].whole;
     }
-    put_ratios(&(feature_row){.values = features->ratios}, &parts, &wholes);
+    ratio_bytes bytes = ratios_of(&parts, &wholes);
+    memcpy(features->ratios, &bytes, sizeof bytes);
     features->size = select_logarithm(totals->size);
     features->block_size = select_logarithm(totals->size / totals->blocks);
     features->twins = select_logarithm(layout->boxes[index].twins);
@@ -284,7 +340,7 @@ INLINE void put_sequence(feature_row *row, const select_layout *layout, uint32_t
     put_ratio(row, alike->alike_size, layout->alike_free_max);
     put_ratio(row, alike->alike_prose_size, layout->alike_prose_max);
     put_ratio(row, alike->alike_copies, alike->alike_count);
-    put_ratio(row, 40.0f * alike->alike_first_person_words, alike->alike_size + 50);
+    put(row, select_ratio(40.0f * alike->alike_first_person_words, alike->alike_size + 50));
     put_offset(row, alike->prose_before, headline->prose_before);
     put_count(row, index - own->first_alike);
     put(row, blocks[own->first_copy].copy_count);
@@ -387,6 +443,9 @@ INLINE void put_lead(feature_row *row, const select_layout *layout, uint32_t ind
     put(row, 16 * (layout->boxes[layout->lead].depth - layout->boxes[place->with_lead].depth));
     put(row, 16 * (place->depth - layout->boxes[place->with_lead].depth));
     put_offset(row, own->size_before, blocks[lead->first_block + lead->totals.blocks].size_before);
+}
+
+static void put_lead_size(feature_row *row, const select_layout *layout) {
     put_coarse(row, layout->boxes[layout->lead].near_prose, layout->open_prose_size);
     put_coarse(row, select_logarithm(layout->boxes[layout->lead].near_prose), 128);
     put_coarse(row, select_logarithm(layout->open_prose_size), 128);
@@ -447,19 +506,26 @@ INLINE void describe_block(shared_features *restrict shared, const select_layout
     put_subjects(&row, layout, index);
     put_bytes(&row, shared->page, PAGE_FEATURES);
     put_lead(&row, layout, index);
+    put_bytes(&row, shared->lead, LEAD_FEATURES);
     put_companions(&row, layout, block);
     put_bytes(&row, shared->genre, GENRE_FEATURES);
     assert(row.feature == SELECT_FEATURES);
+    memset(values + SELECT_FEATURES, 0, SELECT_ROW_BYTES - SELECT_FEATURES);
+    finish_ratios(&row);
+    finish_counts(&row);
+    finish_offsets(&row);
 }
 
 INLINE void describe(const select_layout *layout, const uint32_t *blocks, unsigned count,
                      select_batch *batch) {
     shared_features shared;
     memset(shared.keys, 0, sizeof shared.keys);
-    feature_row page = {.values = shared.page}, genre = {.values = shared.genre};
+    feature_row page = {.values = shared.page}, lead = {.values = shared.lead};
+    feature_row genre = {.values = shared.genre};
     put_page(&page, layout);
+    put_lead_size(&lead, layout);
     put_genre(&genre, layout);
-    assert(page.feature == PAGE_FEATURES && genre.feature == GENRE_FEATURES);
+    assert(page.feature == PAGE_FEATURES && lead.feature == LEAD_FEATURES && genre.feature == GENRE_FEATURES);
     for (unsigned lane = 0; lane < count; lane++)
         describe_block(&shared, layout, blocks[lane], batch->rows[lane]);
 }

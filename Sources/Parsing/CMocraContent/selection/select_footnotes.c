@@ -66,8 +66,10 @@ static byte_span fragment_of(byte_span url) {
 static bool begins_as_mark(byte_span text) {
     static const char *const signs[] = {"[", "(", "*", "†", "⁰", "¹", "²",   "³",
                                         "⁴", "⁵", "⁶", "⁷", "⁸", "⁹", "&sup"};
+#pragma unroll
     for (size_t index = 0; index < sizeof signs / sizeof *signs; index++)
-        if (span_starts(text, signs[index])) return true;
+        if (text.length > 0 && text.data[0] == (uint8_t)signs[index][0] && span_starts(text, signs[index]))
+            return true;
     return false;
 }
 
@@ -91,9 +93,11 @@ static uint32_t reference_around(const mocra_html_tree *tree, uint32_t text) {
 
 static void collect_references(const select_choice *choice, reference_table *table) {
     const select_outline *outline = choice->outline;
-    for (uint32_t node = 1; node < outline->tree->count; node++) {
-        uint32_t block = outline->block_of[node];
-        if (!select_is_chosen(choice, block) || outline->blocks[block].links == 0) continue;
+    const uint32_t *block_of = outline->block_of;
+    for (uint32_t node = 1, count = outline->tree->count; node < count; node++) {
+        uint32_t block = block_of[node];
+        if (block == MOCRA_SELECT_NONE || !choice->chosen[block] || outline->blocks[block].links == 0)
+            continue;
         uint32_t link = reference_around(outline->tree, node);
         if (link == 0) continue;
         byte_span target = fragment_of(span_of_value(outline->tree, link, MOCRA_NAME_HREF));

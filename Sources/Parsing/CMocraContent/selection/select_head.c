@@ -64,9 +64,11 @@ void mocra_select_read_head(select_outline *outline, select_vocabulary *vocabula
     const mocra_html_tree *tree = outline->tree;
     head head = {.outline = outline, .vocabulary = vocabulary};
     select_text title = {0};
-    for (uint32_t node = 1; node < tree->count; node++) {
+    const mocra_html_tags *tags = mocra_html_tree_built_tags(tree);
+    for (uint32_t index = 0; index < tags->listed_count; index++) {
+        uint32_t node = tags->listed[index];
         const mocra_html_node *item = &tree->nodes[node];
-        if (item->is_text || item->space != MOCRA_HTML_SPACE_HTML) continue;
+        if (item->space != MOCRA_HTML_SPACE_HTML) continue;
         if (item->element == MOCRA_HTML_TITLE && item->first_child != 0 && title.words == 0) {
             byte_span text = span_of(tree, tree->nodes[item->first_child].content);
             mocra_select_count_text(vocabulary, SOURCE_TITLE, text.data, text.length, &title);

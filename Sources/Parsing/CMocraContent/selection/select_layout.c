@@ -129,9 +129,11 @@ static void relate_blocks(select_layout *layout, table *table) {
         alike->alike_first_person_words += block->text.topics[TOPIC_FIRST_PERSON];
         if (alike->alike_prose_size > layout->alike_prose_max)
             layout->alike_prose_max = alike->alike_prose_size;
-        blocks[index + 1].links_before = blocks[index].links_before + block->link_size;
-        blocks[index + 1].size_before = blocks[index].size_before + block->text.size;
-        blocks[index + 1].prose_before = blocks[index].prose_before + prose;
+        blocks[index + 1] = (select_block_layout){
+            .size_before = blocks[index].size_before + block->text.size,
+            .prose_before = blocks[index].prose_before + prose,
+            .links_before = blocks[index].links_before + block->link_size,
+        };
         uint32_t outer = outline->boxes[block->box].outer;
         if (outline->boxes[block->box].totals.blocks > 1) outer = block->box;
         layout->boxes[outer].near_prose += prose;
@@ -256,8 +258,8 @@ int mocra_select_layout_init(select_layout *layout, const select_outline *outlin
     table.entries = calloc((size_t)1 << table.bits, sizeof *table.entries);
     *layout = (select_layout){
         .outline = outline,
-        .boxes = calloc(outline->box_count, sizeof *layout->boxes),
-        .blocks = calloc((size_t)outline->block_count + 1, sizeof *layout->blocks),
+        .boxes = malloc(outline->box_count * sizeof *layout->boxes),
+        .blocks = malloc(((size_t)outline->block_count + 1) * sizeof *layout->blocks),
         .scopes = malloc(scopes * sizeof *layout->scopes),
         .headline = find_headline(outline),
     };
@@ -265,6 +267,10 @@ int mocra_select_layout_init(select_layout *layout, const select_outline *outlin
         table.entries != NULL && layout->boxes != NULL && layout->blocks != NULL && layout->scopes != NULL;
     if (is_allocated) {
         layout->scopes[0] = (select_scope){0};
+        // Each later block and box is filled from an earlier one, and only `near_prose` is summed before.
+        layout->blocks[0] = (select_block_layout){0};
+        layout->boxes[0] = (select_box_layout){0};
+        for (uint32_t index = 1; index < outline->box_count; index++) layout->boxes[index].near_prose = 0;
         relate_blocks(layout, &table);
         relate_sections(layout);
         relate_boxes(layout, &table);

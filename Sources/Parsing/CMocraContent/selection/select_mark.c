@@ -34,8 +34,7 @@ static bool is_figure(const select_box *box) {
            (box->hints & (MOCRA_HINT(FIGURE) | MOCRA_HINT(CAPTION))) != 0;
 }
 
-// `previous` is the block of the last text before the box.
-static bool is_amid_content(const marker *marker, uint32_t index, uint32_t previous) {
+static bool is_amid_content(const marker *marker, uint32_t index) {
     const select_choice *choice = marker->choice;
     const select_box *box = &marker->outline->boxes[index], *parent = &marker->outline->boxes[box->parent];
     bool is_parent_content = marker->is_amid_content[box->parent];
@@ -47,7 +46,7 @@ static bool is_amid_content(const marker *marker, uint32_t index, uint32_t previ
     if (box->is_inline && parent->totals.blocks <= 1 && box->totals.images == 0) return is_parent_content;
     if ((box->hints & DECORATION) != 0) return false;
     if (select_chosen_size(choice, parent) == 0) return is_parent_content;
-    uint32_t next = previous + 1 + box->totals.blocks;
+    uint32_t previous = box->previous_block, next = previous + 1 + box->totals.blocks;
     bool follows = select_is_chosen(choice, previous), precedes = select_is_chosen(choice, next);
     if (follows && precedes) return true;
     if (!is_parent_content || choice->states[index].is_frame) return false;
@@ -67,34 +66,22 @@ static bool is_player(const mocra_html_tree *tree, const select_box *box) {
     return box->element == MOCRA_HTML_IFRAME || span_is(name, "video") || span_is(name, "audio");
 }
 
-// Visits the elements in the order in which the outline numbered their boxes.
 static void mark_elements(const marker *marker) {
     const select_outline *outline = marker->outline;
     const mocra_html_tree *tree = outline->tree;
-    uint32_t index = 0, previous = MOCRA_SELECT_NONE;
-    for (uint32_t node = tree->nodes[0].first_child; node != 0;) {
-        if (tree->nodes[node].is_text) {
-            if (outline->block_of[node] != MOCRA_SELECT_NONE) previous = outline->block_of[node];
-            node = mocra_html_tree_skip(tree, node, 0);
-            continue;
-        }
-        if (index + 1 == outline->box_count || outline->boxes[index + 1].node != node) {
-            // It has no box, and its texts continue the block `previous`.
-            node = mocra_html_tree_skip(tree, node, 0);
-            continue;
-        }
-        const select_box *box = &outline->boxes[++index];
-        marker->is_amid_content[index] = is_amid_content(marker, index, previous);
+    for (uint32_t index = 1; index < outline->box_count; index++) {
+        const select_box *box = &outline->boxes[index];
+        marker->is_amid_content[index] = is_amid_content(marker, index);
         if (marker->is_amid_content[index] && box->totals.blocks == 0 &&
             (!box->is_opaque || box->element == MOCRA_HTML_SVG || is_formula(tree, box) ||
              is_player(tree, box)))
-            keep_with_ancestors(marker, node);
+            keep_with_ancestors(marker, box->node);
+        if ((box->hints & MOCRA_HINT(HIDDEN)) == 0) continue;
         uint32_t size_min = marker->choice->states[index].is_disclosure ? 1 : HIDDEN_SIZE_MIN;
         // A rendered page has hidden="css" on what the browser found to be no tab or collapsed section.
-        if ((box->hints & MOCRA_HINT(HIDDEN)) != 0 && select_chosen_size(marker->choice, box) >= size_min &&
-            !span_is(span_of_value(tree, node, MOCRA_NAME_HIDDEN), "css"))
-            marker->keep[node] = MOCRA_CONTENT_KEEP_HIDDEN;
-        node = box->is_opaque ? mocra_html_tree_skip(tree, node, 0) : mocra_html_tree_next(tree, node, 0);
+        if (select_chosen_size(marker->choice, box) >= size_min &&
+            !span_is(span_of_value(tree, box->node, MOCRA_NAME_HIDDEN), "css"))
+            marker->keep[box->node] = MOCRA_CONTENT_KEEP_HIDDEN;
     }
 }
 

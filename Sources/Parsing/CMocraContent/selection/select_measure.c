@@ -139,6 +139,50 @@ static void find_icons(select_choice *choice) {
     }
 }
 
+static void add_measures(select_box_state *restrict sum, const select_box_state *restrict part) {
+    sum->text_size += part->text_size;
+    sum->data_size += part->data_size;
+    sum->plain_list_size += part->plain_list_size;
+    sum->document_size += part->document_size;
+    sum->icons += part->icons;
+    sum->sentences += part->sentences;
+    sum->statement_size += part->statement_size;
+    sum->free_blocks += part->free_blocks;
+    sum->paragraphs += part->paragraphs;
+    sum->invitations += part->invitations;
+    sum->link_blocks += part->link_blocks;
+    sum->rows += part->rows;
+    sum->cells += part->cells;
+    sum->items += part->items;
+    sum->has_code |= part->has_code;
+    sum->has_table |= part->has_table;
+    sum->has_header_cell |= part->has_header_cell;
+}
+
+// The elements for which `measure_structure` does something.
+static const bool is_structure[MOCRA_HTML_ELEMENTS_END] = {
+    [MOCRA_HTML_PRE] = true, [MOCRA_HTML_TABLE] = true, [MOCRA_HTML_TR] = true,
+    [MOCRA_HTML_TD] = true,  [MOCRA_HTML_TH] = true,    [MOCRA_HTML_DL] = true,
+    [MOCRA_HTML_UL] = true,  [MOCRA_HTML_OL] = true,    [MOCRA_HTML_LI] = true,
+};
+
+// Judges a listing, a table or a list by its descendants, and counts it or its part in its parent.
+static void measure_structure(select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    select_box_state *state = &choice->states[index], *parent = &choice->states[box->parent];
+    uint8_t element = box->element;
+    state->is_data = is_data(choice, index);
+    if (state->is_data) state->data_size = box->totals.size;
+    state->is_in_plain_list = is_plain_list(box, state);
+    if (state->is_in_plain_list) state->plain_list_size = box->totals.size;
+    state->has_code |= element == MOCRA_HTML_PRE && box->totals.blocks > 0;
+    parent->rows += element == MOCRA_HTML_TR;
+    parent->cells += element == MOCRA_HTML_TD || element == MOCRA_HTML_TH;
+    parent->items += element == MOCRA_HTML_LI;
+    parent->has_header_cell |= element == MOCRA_HTML_TH;
+    parent->has_table |= element == MOCRA_HTML_TABLE;
+}
+
 void mocra_select_measure(select_choice *choice) {
     const select_outline *outline = choice->outline;
     count_controls(choice);
@@ -161,7 +205,6 @@ void mocra_select_measure(select_choice *choice) {
     for (uint32_t index = outline->box_count; index-- > 1;) {
         const select_box *box = &outline->boxes[index];
         select_box_state *state = &choice->states[index], *parent = &choice->states[box->parent];
-        uint8_t element = box->element;
         if (box->hints & MOCRA_HINT(CONTROL)) {
             state->is_checklist_label = is_checklist_label(choice, index);
             if (state->is_checklist_label)
@@ -169,27 +212,8 @@ void mocra_select_measure(select_choice *choice) {
             else
                 state->free_blocks = state->paragraphs = state->invitations = state->statement_size = 0;
         }
-        state->is_data = is_data(choice, index);
-        if (state->is_data) state->data_size = box->totals.size;
-        state->is_in_plain_list = is_plain_list(box, state);
-        if (state->is_in_plain_list) state->plain_list_size = box->totals.size;
-        parent->plain_list_size += state->plain_list_size;
-        parent->has_code |= state->has_code |= element == MOCRA_HTML_PRE && box->totals.blocks > 0;
-        parent->document_size += state->document_size;
-        parent->icons += state->icons;
-        parent->text_size += state->text_size;
-        parent->sentences += state->sentences;
-        parent->statement_size += state->statement_size;
-        parent->free_blocks += state->free_blocks;
-        parent->paragraphs += state->paragraphs;
-        parent->invitations += state->invitations;
-        parent->link_blocks += state->link_blocks;
-        parent->data_size += state->data_size;
-        parent->rows += state->rows + (element == MOCRA_HTML_TR);
-        parent->cells += state->cells + (element == MOCRA_HTML_TD || element == MOCRA_HTML_TH);
-        parent->items += state->items + (element == MOCRA_HTML_LI);
-        parent->has_header_cell |= state->has_header_cell || element == MOCRA_HTML_TH;
-        parent->has_table |= state->has_table || element == MOCRA_HTML_TABLE;
+        if (is_structure[box->element]) measure_structure(choice, index);
+        add_measures(parent, state);
     }
     for (uint32_t index = 1; index < outline->box_count; index++) {
         if (outline->boxes[index].totals.blocks == 0) continue;

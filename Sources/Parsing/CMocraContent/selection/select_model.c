@@ -12,7 +12,9 @@ static float logistic(float score) {
 void mocra_select_predict(const select_layout *layout, const uint32_t *blocks, uint32_t total,
                           float *probabilities) {
     select_instructions instructions = select_best_instructions();
-    select_batch batch = {0};
+    select_batch batch;
+    // The trees also read the rows that no block fills.
+    if (total < SELECT_LANES) memset(batch.rows[total], 0, (SELECT_LANES - total) * sizeof *batch.rows);
     for (uint32_t start = 0; start < total; start += SELECT_LANES) {
         unsigned count = total - start < SELECT_LANES ? total - start : SELECT_LANES;
         uint32_t indices[SELECT_LANES];

@@ -6,6 +6,7 @@
 
 #include "select_element.h"
 #include "select_head.h"
+#include "select_instructions.h"
 
 typedef struct builder {
     select_outline *outline;
@@ -116,38 +117,60 @@ static void inherit_microdata(select_box *box, const select_box *parent) {
     if (describes_product || parent->microdata & MICRODATA_CONTENT) box->microdata |= MICRODATA_CONTENT;
 }
 
-static void open_box(builder *builder, uint32_t node) {
-    select_outline *outline = builder->outline;
-    uint32_t index = outline->box_count++;
-    select_box *box = &outline->boxes[index];
-    *box = (select_box){.node = node, .parent = builder->box, .first_block = MOCRA_SELECT_NONE};
-    mocra_select_classify(&builder->classifier, outline->tree, box);
-    inherit_microdata(box, &outline->boxes[box->parent]);
-    if (is_listing(outline, box)) {
+// The elements for which `count_element` does something.
+static const bool is_counted[MOCRA_HTML_ELEMENTS_END] = {
+    [MOCRA_HTML_TEXTAREA] = true, [MOCRA_HTML_XMP] = true,
+    [MOCRA_HTML_LISTING] = true,  [MOCRA_HTML_PLAINTEXT] = true,
+    [MOCRA_HTML_PRE] = true,      [MOCRA_HTML_MATH] = true,
+    [MOCRA_HTML_BUTTON] = true,   [MOCRA_HTML_INPUT] = true,
+    [MOCRA_HTML_SELECT] = true,   [MOCRA_HTML_IMG] = true,
+    [MOCRA_HTML_BR] = true,       [MOCRA_HTML_B] = true,
+    [MOCRA_HTML_STRONG] = true,   [MOCRA_HTML_EM] = true,
+    [MOCRA_HTML_I] = true,        [MOCRA_HTML_H1... MOCRA_HTML_H6] = true,
+};
+
+static void count_element(builder *builder, uint32_t index) {
+    select_box *box = &builder->outline->boxes[index];
+    if (is_listing(builder->outline, box)) {
         box->element = MOCRA_HTML_PRE;
         box->hints |= MOCRA_HINT(CODE);
         box->is_opaque = false;
     }
     uint8_t element = box->element;
-    if (element == MOCRA_HTML_BUTTON && is_in_sentence(builder, node)) {
+    if (element == MOCRA_HTML_BUTTON && is_in_sentence(builder, box->node)) {
         box->is_inline = true;
         box->hints &= ~MOCRA_HINT(CONTROL);
     }
-    if (builder->verbatim != 0)
-        box->is_inline = true;
-    else if (element == MOCRA_HTML_PRE || element == MOCRA_HTML_MATH)
+    if (builder->verbatim == 0 && (element == MOCRA_HTML_PRE || element == MOCRA_HTML_MATH))
         builder->verbatim = index;
-    box->totals.links = (box->hints & MOCRA_HINT(LINK)) != 0;
     box->totals.images = element == MOCRA_HTML_IMG;
     box->totals.headings = select_is_heading(element);
     box->totals.controls = element == MOCRA_HTML_INPUT || element == MOCRA_HTML_BUTTON ||
                            element == MOCRA_HTML_SELECT || element == MOCRA_HTML_TEXTAREA;
-    box->is_in_link = box->totals.links != 0 || outline->boxes[box->parent].is_in_link;
-    box->links_to_document |= outline->boxes[box->parent].links_to_document;
-    if (box->totals.links != 0) builder->new_link = index;
     builder->images += box->totals.images;
     builder->emphasis_depth += is_emphasis(element);
     if (element == MOCRA_HTML_BR && builder->block != NULL) builder->block->breaks++;
+}
+
+static void open_box(builder *builder, uint32_t node) {
+    select_outline *outline = builder->outline;
+    uint32_t index = outline->box_count++;
+    select_box *box = &outline->boxes[index];
+    const select_box *parent = &outline->boxes[builder->box];
+    *box = (select_box){
+        .node = node,
+        .parent = builder->box,
+        .first_block = MOCRA_SELECT_NONE,
+        .previous_block = outline->block_count - 1,
+    };
+    select_classify(&builder->classifier, outline->tree, box);
+    if (parent->microdata != 0) inherit_microdata(box, parent);
+    if (is_counted[box->element]) count_element(builder, index);
+    if (builder->verbatim != 0 && builder->verbatim != index) box->is_inline = true;
+    box->totals.links = (box->hints & MOCRA_HINT(LINK)) != 0;
+    box->is_in_link = box->totals.links | parent->is_in_link;
+    box->links_to_document |= parent->links_to_document;
+    if (box->totals.links != 0) builder->new_link = index;
     // Until the tree is complete, `outer` holds the container to return to.
     box->outer = builder->container;
     builder->box = index;
@@ -165,7 +188,7 @@ static bool is_absorbed(const builder *builder, const select_box *box) {
            box->totals.images + box->totals.headings + box->totals.controls == 0;
 }
 
-static void close_box(builder *builder) {
+SELECT_INLINE void close_box(builder *builder) {
     const select_box *box = &builder->outline->boxes[builder->box];
     builder->outline->boxes[box->parent].inner_hints |= box->hints | box->inner_hints;
     if (builder->with_text == builder->box) {
@@ -178,7 +201,7 @@ static void close_box(builder *builder) {
     if (!box->is_inline) builder->block = NULL;
     if (builder->common == builder->box) builder->common = box->parent;
     if (builder->verbatim == builder->box) builder->verbatim = 0;
-    builder->emphasis_depth -= is_emphasis(box->element);
+    if (builder->emphasis_depth > 0) builder->emphasis_depth -= is_emphasis(box->element);
     builder->container = box->outer;
     builder->box = box->parent;
 }
@@ -203,7 +226,7 @@ static bool walk(builder *builder) {
     return true;
 }
 
-static void add_totals(select_totals *sum, const select_totals *part) {
+static void add_totals(select_totals *restrict sum, const select_totals *restrict part) {
     sum->size += part->size;
     sum->link_size += part->link_size;
     sum->prose_size += part->prose_size;
@@ -272,14 +295,13 @@ static void sum_up(select_outline *outline) {
 }
 
 int mocra_select_outline_init(select_outline *outline, const mocra_html_tree *tree) {
-    size_t elements = 1;
-    for (uint32_t node = 1; node < tree->count; node++) elements += !tree->nodes[node].is_text;
+    const mocra_html_tags *tags = mocra_html_tree_tags(tree);
+    if (tags == NULL) return -ENOMEM;
     *outline = (select_outline){.tree = tree, .box_count = 1};
-    outline->boxes = malloc(elements * sizeof *outline->boxes);
+    outline->boxes = malloc(tags->element_count * sizeof *outline->boxes);
     outline->block_of = malloc(tree->count * sizeof *outline->block_of);
     builder *builder = calloc(1, sizeof *builder);
-    const mocra_html_tags *tags = mocra_html_tree_tags(tree);
-    bool is_built = outline->boxes != NULL && outline->block_of != NULL && builder != NULL && tags != NULL;
+    bool is_built = outline->boxes != NULL && outline->block_of != NULL && builder != NULL;
     if (is_built) {
         memset(outline->block_of, 0xff, tree->count * sizeof *outline->block_of);
         outline->boxes[0] = (select_box){0};
@@ -288,6 +310,7 @@ int mocra_select_outline_init(select_outline *outline, const mocra_html_tree *tr
         builder->classifier.source = tree->data;
         builder->classifier.tags = tags;
         mocra_select_vocabulary_init(&builder->vocabulary, tree);
+        builder->classifier.end = builder->vocabulary.end;
         mocra_select_read_head(outline, &builder->vocabulary);
         is_built = walk(builder);
     }

@@ -57,6 +57,8 @@ typedef struct select_box {
     uint32_t outer;
     // The box's blocks are `totals.blocks` consecutive ones from here.
     uint32_t first_block;
+    // The block of the last text before the box, or MOCRA_SELECT_NONE.
+    uint32_t previous_block;
     // A hash of the tag and the first class name.
     uint32_t signature;
     select_totals totals;
@@ -65,7 +67,6 @@ typedef struct select_box {
     bool is_inline;
     // Its children are left out of the outline.
     bool is_opaque;
-    bool is_in_link;
     // Its class or role is that of a note, a warning or the like. Not set on inline elements.
     bool names_notice;
     // Set on the link itself.
@@ -75,6 +76,7 @@ typedef struct select_box {
     bool links_to_document;
     // Bits of `select_microdata`. Descendants inherit MICRODATA_CONTENT and MICRODATA_PRODUCT.
     uint8_t microdata;
+    bool is_in_link;
 } select_box;
 
 typedef struct select_text {

@@ -8,22 +8,17 @@
 
 enum { SLOTS_PER_LETTER = 8, SLOT_BITS_MIN = 14, SLOT_BITS_MAX = 22 };
 
-int mocra_select_runs_init(select_runs *runs, const select_outline *outline, size_t other_letters) {
+int mocra_select_runs_init(select_runs *runs, const select_outline *outline) {
     const mocra_html_tree *tree = outline->tree;
     size_t text_bytes = 0;
     for (uint32_t node = 1; node < tree->count; node++)
         if (outline->block_of[node] != MOCRA_SELECT_NONE)
             text_bytes += span_of(tree, tree->nodes[node].content).length;
-    size_t slots_min = SLOTS_PER_LETTER * (other_letters + outline->boxes[0].totals.size);
-    unsigned bits = SLOT_BITS_MIN;
-    while (bits < SLOT_BITS_MAX && (size_t)1 << bits < slots_min) bits++;
     *runs = (select_runs){
-        .slots = calloc((size_t)1 << bits, 1),
-        .slot_bits = bits,
         .letters = malloc(text_bytes),
         .starts = calloc((size_t)outline->block_count + 1, sizeof *runs->starts),
     };
-    if (runs->slots == NULL || runs->letters == NULL || runs->starts == NULL) return -ENOMEM;
+    if (runs->letters == NULL || runs->starts == NULL) return -ENOMEM;
     uint32_t length = 0;
     for (uint32_t node = 0; (node = mocra_html_tree_next(tree, node, 0)) != 0;) {
         if (outline->block_of[node] == MOCRA_SELECT_NONE) continue;
@@ -32,6 +27,14 @@ int mocra_select_runs_init(select_runs *runs, const select_outline *outline, siz
         runs->starts[outline->block_of[node] + 1] = length;
     }
     return 0;
+}
+
+int mocra_select_add_slots(select_runs *runs, size_t letters) {
+    runs->slot_bits = SLOT_BITS_MIN;
+    while (runs->slot_bits < SLOT_BITS_MAX && (size_t)1 << runs->slot_bits < SLOTS_PER_LETTER * letters)
+        runs->slot_bits++;
+    runs->slots = calloc((size_t)1 << runs->slot_bits, 1);
+    return runs->slots != NULL ? 0 : -ENOMEM;
 }
 
 void mocra_select_runs_free(select_runs *runs) {

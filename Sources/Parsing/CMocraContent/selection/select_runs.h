@@ -17,9 +17,11 @@ typedef struct select_runs {
     uint32_t *starts;
 } select_runs;
 
-// Reads the blocks, and has slots for them and for `other_letters` more. Returns 0 or -ENOMEM. Either way,
-// the caller frees the result.
-int mocra_select_runs_init(select_runs *runs, const select_outline *outline, size_t other_letters);
+// Reads the letters of the blocks. Returns 0 or -ENOMEM. Either way, the caller frees the result.
+int mocra_select_runs_init(select_runs *runs, const select_outline *outline);
+
+// Allocates the slots, which marks need, for texts of that many letters. Returns 0 or -ENOMEM.
+int mocra_select_add_slots(select_runs *runs, size_t letters);
 
 void mocra_select_runs_free(select_runs *runs);
 

@@ -105,7 +105,10 @@ static int read_script(byte_span script, select_passages *passages) {
 
 int mocra_select_read_passages(const mocra_html_tree *tree, select_passages *passages) {
     int result = 0;
-    for (uint32_t node = 1, scripts = 0; node < tree->count && scripts < SCRIPTS_MAX && result == 0; node++) {
+    const mocra_html_tags *tags = mocra_html_tree_built_tags(tree);
+    for (uint32_t index = 0, scripts = 0; index < tags->listed_count && scripts < SCRIPTS_MAX && result == 0;
+         index++) {
+        uint32_t node = tags->listed[index];
         const mocra_html_node *item = &tree->nodes[node];
         if (item->element != MOCRA_HTML_SCRIPT || item->first_child == 0 ||
             !span_starts(span_of_value(tree, node, MOCRA_NAME_TYPE), "application/ld"))

@@ -15,7 +15,7 @@ typedef struct select_passages {
 uint8_t mocra_select_read_microdata(mocra_html_name name, byte_span value);
 
 // Fills zeroed `passages` from the page's JSON-LD. Returns 0 or -ENOMEM. Either way, the caller frees
-// `letters`.
+// `letters`. The tree's index of tags must be built.
 int mocra_select_read_passages(const mocra_html_tree *tree, select_passages *passages);
 
 #endif

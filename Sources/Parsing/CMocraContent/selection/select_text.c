@@ -1,7 +1,6 @@
 // See select_text.h.
 #include "select_text.h"
 
-#include <endian.h>
 #include <string.h>
 
 #include "select_bytes.h"
@@ -147,9 +146,7 @@ SELECT_INLINE size_t count_chunk(select_vocabulary *restrict vocabulary, const u
             count_punctuation(data[at], text);
             continue;
         }
-        uint64_t key;
-        memcpy(&key, data + at, sizeof key);
-        key = (le64toh(key) | UINT64_C(0x2020202020202020)) & UINT64_MAX >> 8 * (size < 8 ? 8 - size : 0);
+        uint64_t key = select_word_key(lanes_word(data + at, 8), size);
         text->capitalized_words += data[at] >= 'A' && data[at] <= 'Z';
         count_word(vocabulary, SOURCE_BODY, key, text);
     }
@@ -245,6 +242,16 @@ void mocra_select_count_text(select_vocabulary *vocabulary, select_source source
     }
 }
 
+// The place of the next ampersand or byte beyond ASCII, or `length`.
+static size_t plain_end(const uint8_t *data, size_t at, size_t length) {
+    for (; at < length; at += BYTE_LANES) {
+        byte_lanes bytes = lanes_load(data + at, length - at);
+        unsigned others = lanes_between(bytes, 0x80, 0xff) | lanes_between(bytes, '&', '&');
+        if (others != 0) return at + (size_t)__builtin_ctz(others);
+    }
+    return length;
+}
+
 size_t mocra_select_copy_letters(const uint8_t *data, size_t length, uint8_t *out) {
     static const bool is_alphanumeric[0x80] = {
         ['0' ... '9'] = true, ['A' ... 'Z'] = true, ['a' ... 'z'] = true};
@@ -252,10 +259,14 @@ size_t mocra_select_copy_letters(const uint8_t *data, size_t length, uint8_t *ou
     for (size_t at = 0; at < length;) {
         uint32_t code = data[at];
         if (code < 0x80 && code != '&') {
+            size_t end = plain_end(data, at, length);
             // Branches would follow the words, and mostly be mispredicted.
-            out[count] = (uint8_t)(code | 0x20);
-            count += is_alphanumeric[code];
-            at++;
+#pragma unroll 8
+            for (; at < end; at++) {
+                uint8_t byte = data[at];
+                out[count] = byte | 0x20;
+                count += is_alphanumeric[byte];
+            }
             continue;
         }
         at += read_character(data + at, length - at, &code);

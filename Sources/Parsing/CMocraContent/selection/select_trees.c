@@ -19,7 +19,7 @@ _Static_assert(SELECT_LEAVES <= 2 * TILE, "two byte shuffles look up a leaf");
 typedef int8_t tile_row __attribute__((vector_size(TILE)));
 typedef int8_t half_lanes __attribute__((vector_size(HALF_LANES)));
 typedef int8_t lanes __attribute__((vector_size(SELECT_LANES)));
-typedef uint32_t lane_words __attribute__((vector_size(SELECT_LANES)));
+typedef uint32_t half_words __attribute__((vector_size(HALF_LANES)));
 
 // Leaves are ranked from left to right. A split raises by one the rank of the blocks that it moves, and of
 // those in all later leaves. `threshold` and `rank` hold one byte four times, which a single load broadcasts.
@@ -95,29 +95,38 @@ INLINE void transpose(const select_batch *batch, unsigned lane, unsigned feature
         memcpy((int8_t *)&columns[feature + row] + lane, &rows[row], sizeof *rows);
 }
 
-// Sets, by tree, the rank of the leaf that each block reaches.
-INLINE void find_leaves(const select_batch *batch, lanes reached[SELECT_TREES]) {
-    lanes columns[SELECT_ROW_BYTES];
-    for (unsigned lane = 0; lane < SELECT_LANES; lane += HALF_LANES)
-        for (unsigned feature = 0; feature < SELECT_FEATURES; feature += TILE)
-            transpose(batch, lane, feature, columns);
+// Sets, by tree, the rank of the leaf that each block reaches, in one half of the batch or in both.
+INLINE void descend(const lanes *columns, unsigned halves, lanes reached[SELECT_TREES]) {
     for (size_t tree = 0; tree < SELECT_TREES; tree++) {
-        lanes ranks = {0};
+        half_lanes ranks[2] = {0};
 #pragma unroll
         for (unsigned index = 0; index < SELECT_LEAVES - 1; index++) {
             const ranked_split *split = &ranked_trees[tree].splits[index];
-            const lanes *values = (const lanes *)((const char *)columns + split->column_offset);
-            // A comparison gives -1 where it holds.
-            lanes exceeds = (lanes)((lane_words){0} + split->threshold) > *values;
-            ranks -= ranks > (lanes)((lane_words){0} + split->rank) + exceeds;
+            const half_lanes *values = (const half_lanes *)((const char *)columns + split->column_offset);
+            for (unsigned half = 0; half < halves; half++) {
+                // A comparison gives -1 where it holds.
+                half_lanes exceeds = (half_lanes)((half_words){0} + split->threshold) > values[half];
+                ranks[half] -= ranks[half] > (half_lanes)((half_words){0} + split->rank) + exceeds;
+            }
         }
-        reached[tree] = ranks;
+        memcpy(&reached[tree], ranks, halves * sizeof *ranks);
     }
+}
+
+INLINE void find_leaves(const select_batch *batch, unsigned count, lanes reached[SELECT_TREES]) {
+    lanes columns[SELECT_ROW_BYTES];
+    for (unsigned lane = 0; lane < count; lane += HALF_LANES)
+        for (unsigned feature = 0; feature < SELECT_FEATURES; feature += TILE)
+            transpose(batch, lane, feature, columns);
+    if (count > HALF_LANES)
+        descend(columns, 2, reached);
+    else if (count > 0)
+        descend(columns, 1, reached);
 }
 
 static void score_portably(const select_batch *batch, unsigned count, int32_t *scores) {
     lanes reached[SELECT_TREES];
-    find_leaves(batch, reached);
+    find_leaves(batch, count, reached);
     for (unsigned lane = 0; lane < count; lane++) {
         int32_t score = 0;
         for (size_t tree = 0; tree < SELECT_TREES; tree++) {
@@ -145,7 +154,7 @@ AVX2 static __m256i look_up(const void *table, __m256i ranks) {
 AVX2 static void score_with_avx2(const select_batch *batch, unsigned count, int32_t *scores) {
     _Static_assert(SELECT_TREES <= 256, "the sum of one byte from each tree fits 16 bits");
     lanes reached[SELECT_TREES];
-    find_leaves(batch, reached);
+    find_leaves(batch, count, reached);
     for (unsigned start = 0; start < count; start += HALF_LANES) {
         // The first of each pair has the even lanes, and the second the odd ones.
         unsigned_sums lows[2] = {0};

@@ -196,7 +196,7 @@ int mocra_select_drop_unseen(select_choice *choice) {
     select_sum_chosen(choice);
     if (!may_have_copy(choice)) return 0;
     select_runs runs;
-    int result = mocra_select_runs_init(&runs, outline, 0);
+    int result = mocra_select_runs_init(&runs, outline);
     for (const select_box *box = outline->boxes; result == 0 && (box = next_hidden(choice, box)) != NULL;)
         result = drop_if_copy(choice, &runs, box);
     mocra_select_runs_free(&runs);

@@ -136,18 +136,12 @@ static size_t word_length(byte_span name) {
     return length;
 }
 
-// The dictionary's key for the first `length` letters.
-static uint64_t word_key(byte_span name, size_t length) {
-    uint64_t letters = lanes_word(name.data, name.length) | UINT64_C(0x2020202020202020);
-    return length < 8 ? letters & ~(UINT64_MAX << 8 * length) : letters;
-}
-
 // Names such as "postcontent" join words without a separator, so a long word is also matched by its ends.
 static uint64_t word_hints(const select_dictionary *hints, const uint8_t *word, size_t length,
                            uint64_t head) {
     uint64_t found = select_word_bit(hints, head);
     if (found != 0 || length < 7) return found;
-    uint64_t tail = length == 7 ? head << 8 : word_key((byte_span){word + length - 8, 8}, 8);
+    uint64_t tail = length == 7 ? head << 8 : select_word_key(lanes_word(word + length - 8, 8), 8);
     for (unsigned size = 4; size < 8 && size + 3 <= length; size++) {
         found |= select_word_bit(hints, head & ((UINT64_C(1) << 8 * size) - 1));
         found |= select_word_bit(hints, tail >> (64 - 8 * size));
@@ -166,38 +160,61 @@ static bool is_utility(byte_span name) {
     return false;
 }
 
-// Removes the class name at the start of a list, and returns its hints.
-static uint64_t take_class_hints(const select_dictionary *hints, byte_span *list) {
-    uint64_t found = 0, denied = 0;
-    // A utility class may follow variants, as in "md:overflow-hidden", or have its value in brackets.
-    byte_span rest = *list, after_variants = rest;
-    bool has_value = false;
-    while (rest.length > 0 && rest.data[0] > ' ') {
-        uint8_t byte = rest.data[0];
-        size_t length = is_small(byte | 0x20) ? word_length(rest) : 1;
-        if (length >= 2) {
-            uint64_t head = word_key(rest, length);
-            found |= word_hints(hints, rest.data, length, head) & ~denied;
-            // DataTables gives a table the class "no-footer".
-            denied = head == ('n' | 'o' << 8) ? UINT64_C(1) << HINT_BOTTOM : 0;
-            length += length < rest.length && rest.data[length] == '-';
-        }
-        rest = span_from(rest, length);
-        if (byte == ':') after_variants = rest;
-        has_value |= byte == '[';
+// A utility class may follow variants, as in "md:overflow-hidden", or have its value in brackets.
+static bool is_styling(byte_span name, bool may_have_syntax) {
+    size_t start = 0;
+    for (size_t at = 0; may_have_syntax && at < name.length; at++) {
+        if (name.data[at] == '[') return true;
+        if (name.data[at] == ':') start = at + 1;
     }
-    *list = rest;
-    after_variants.length -= rest.length;
-    return found == 0 || has_value || (after_variants.length > 0 && is_utility(after_variants)) ? 0 : found;
+    return start < name.length && is_utility(span_from(name, start));
 }
 
-uint64_t mocra_select_name_hints(const select_dictionary *hints, const uint8_t *name, size_t length) {
-    uint64_t found = 0;
-    for (byte_span list = {name, length}; list.length > 0;) {
-        if (list.data[0] <= ' ')
-            list = span_from(list, list.length > 1 && list.data[1] > ' ' ? 1 : span_run(list, 0, ' '));
-        else
-            found |= take_class_hints(hints, &list);
+// A bit for each of two blocks' bytes that is from `first` to `last`.
+LANES_INLINE uint64_t pair_between(const byte_lanes blocks[2], uint8_t first, uint8_t last) {
+    uint32_t low = lanes_between(blocks[0], first, last), high = lanes_between(blocks[1], first, last);
+    return low | high << BYTE_LANES;
+}
+
+// Finds the words and the ends of the class names in 32 bytes at once.
+uint64_t mocra_select_name_hints(const select_dictionary *hints, const uint8_t *name, size_t length,
+                                 size_t readable) {
+    enum { SPAN = 2 * BYTE_LANES };
+    uint64_t all = 0, found = 0, allowed = UINT64_MAX, syntax = 0;
+    for (size_t at = 0, next, class_start = 0; at <= length; at = next) {
+        size_t left = readable - at, count = length - at < SPAN ? length - at : SPAN;
+        byte_lanes blocks[2] = {lanes_load(name + at, left), {0}};
+        if (left > BYTE_LANES) blocks[1] = lanes_load(name + at + BYTE_LANES, left - BYTE_LANES);
+        uint64_t range = (UINT64_C(1) << count) - 1, small = pair_between(blocks, 'a', 'z') & range;
+        uint64_t letters = small | (pair_between(blocks, 'A', 'Z') & range);
+        // A capital after a small letter begins another word, and a single letter is no word.
+        uint64_t continues = letters & letters << 1 & (small | ~(small << 1));
+        uint64_t starts = letters & ~continues & (continues >> 1 | UINT64_C(1) << (SPAN - 1));
+        uint64_t spaces = (pair_between(blocks, 0, ' ') & range) | (uint32_t)(range + 1);
+        syntax |= (pair_between(blocks, ':', ':') | pair_between(blocks, '[', '[')) & range;
+        next = at + SPAN;
+        for (uint64_t events = starts | spaces; events != 0; events &= events - 1) {
+            size_t lane = (size_t)__builtin_ctzll(events), start = at + lane;
+            if (spaces >> lane & 1) {
+                if ((found & ~all) != 0 &&
+                    !is_styling((byte_span){name + class_start, start - class_start}, syntax))
+                    all |= found;
+                found = 0;
+                allowed = UINT64_MAX;
+                class_start = start + 1;
+                continue;
+            }
+            size_t size = 1 + (size_t)__builtin_ctzll(~continues >> 1 >> lane);
+            if (lane + size == SPAN) {
+                size = word_length((byte_span){name + start, length - start});
+                next = start + size;
+                if (size < 2) break;
+            }
+            uint64_t head = select_word_key(lanes_word(name + start, readable - start), size);
+            found |= word_hints(hints, name + start, size, head) & allowed;
+            // DataTables gives a table the class "no-footer".
+            allowed = head == ('n' | 'o' << 8) ? ~MOCRA_HINT(BOTTOM) : UINT64_MAX;
+        }
     }
-    return found;
+    return all;
 }

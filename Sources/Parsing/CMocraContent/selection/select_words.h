@@ -119,6 +119,14 @@ typedef struct select_dictionary {
 const select_dictionary *mocra_select_hints(void);
 const select_dictionary *mocra_select_topics(void);
 
+// The key of a word of `length` ASCII letters and digits, from the eight bytes at its start.
+static inline uint64_t select_word_key(uint64_t bytes, size_t length) {
+    static const uint64_t masks[] = {
+        0, 0xff, 0xffff, 0xffffff, 0xffffffff, 0xffffffffff, 0xffffffffffff, 0xffffffffffffff, UINT64_MAX,
+    };
+    return (bytes | UINT64_C(0x2020202020202020)) & masks[length < 8 ? length : 8];
+}
+
 static inline uint64_t select_word_hash(uint64_t key) {
     return key * UINT64_C(0x9e3779b97f4a7c15);
 }
@@ -139,7 +147,8 @@ static inline uint64_t select_word_bit(const select_dictionary *dictionary, uint
     return (uint64_t)(dictionary->keys[slot] == key) << dictionary->values[slot];
 }
 
-// The hints of a `class` or `id` value.
-uint64_t mocra_select_name_hints(const select_dictionary *hints, const uint8_t *name, size_t length);
+// The hints of a `class` or `id` value. `readable` bytes may be read, which are at least `length`.
+uint64_t mocra_select_name_hints(const select_dictionary *hints, const uint8_t *name, size_t length,
+                                 size_t readable);
 
 #endif
