@@ -83,9 +83,9 @@ struct InlineWriter: ~Copyable {
     }
 
     /// Sets the destination for the next `.link`.
-    mutating func setLink(_ url: Bytes) {
+    mutating func setLink(_ url: borrowing TextBuffer) {
         link.removeAll()
-        link.append(destination: url)
+        link.append(destination: url.span)
         isLinkNew = true
         linkHasText = false
     }
@@ -98,7 +98,7 @@ struct InlineWriter: ~Copyable {
         text.append(collapsing: words, gap: &gap)
     }
 
-    mutating func add(image url: Bytes, alt untrimmed: Bytes) {
+    mutating func add(image url: borrowing TextBuffer, alt untrimmed: Bytes) {
         startContent(isVerbatim: true)
         text.append("![")
         let alt = untrimmed.trimmed()
@@ -123,7 +123,7 @@ struct InlineWriter: ~Copyable {
         }
         text.append(alt.dropFirst(start))
         text.append("](")
-        text.append(destination: url)
+        text.append(destination: url.span)
         text.append(")")
     }
 

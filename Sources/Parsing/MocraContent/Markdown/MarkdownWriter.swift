@@ -5,6 +5,7 @@ struct MarkdownWriter: Visitor, ~Copyable, ~Escapable {
     private let page: Page
     private let tree: PageTree
     private var urls: URLSource
+    private var url = TextBuffer()
     private var blocks: BlockWriter
     private var line = InlineWriter()
     private var rendered = TextBuffer()
@@ -98,11 +99,11 @@ extension MarkdownWriter {
 
     private mutating func open(link node: Node) {
         guard page[node].hasContent else { return }
-        let url = urls.url(ofLink: node, in: tree)
+        urls.read(link: node, in: tree, to: &url)
         guard !url.isEmpty else { return }
         // Links cannot nest, so an inner one ends the outer one.
         applyLink(false)
-        line.setLink(url.span)
+        line.setLink(url)
         link = node
         linkAwaitsHeading = page[node].contents.has(.heading) && !isOneLine
         applyLink(!linkAwaitsHeading)
@@ -158,13 +159,13 @@ extension MarkdownWriter {
     }
 
     private mutating func add(image node: Node) {
-        let url = urls.url(ofImage: node, in: tree)
-        if !url.isEmpty { line.add(image: url.span, alt: tree.decodedAttribute(.alt, of: node)) }
+        urls.read(image: node, in: tree, to: &url)
+        if !url.isEmpty { line.add(image: url, alt: tree.decodedAttribute(.alt, of: node)) }
     }
 
     private mutating func add(player node: Node) {
-        let url = urls.url(ofPlayer: node, in: tree)
-        line.setLink(url.span)
+        urls.read(player: node, in: tree, to: &url)
+        line.setLink(url)
         applyLink(true)
         add(label: tree.label(ofPlayer: node))
         applyLink(false)

@@ -229,7 +229,8 @@ struct BylineSearch: ~Escapable {
     }
 
     private static func authorScore(ofLink url: Bytes) -> Int {
-        guard
+        // The compiler unrolls the search only for a few words, so a short list rules most links out.
+        guard url.contains(anyOf: ["/author", "/u", "/member", "/profile"]),
             url.contains(anyOf: [
                 "/author/", "/authors/", "/user/", "/users/", "/member", "/profile/", "/profile.", "/u/",
             ]),

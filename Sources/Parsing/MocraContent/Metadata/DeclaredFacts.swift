@@ -28,10 +28,8 @@ struct DeclaredFacts {
     }
 
     init(_ tree: PageTree) {
-        func mayDeclare(_ tag: Tag) -> Bool {
-            tag == .meta || tag == .link || tag == .script || tag == .title || tag == .html
-        }
-        tree.forEach(where: mayDeclare) { if tree[$0].isHTMLElement { read($0, in: tree) } }
+        let nodes = tree.listed()
+        for index in nodes.indices where tree[nodes[index]].isHTMLElement { read(nodes[index], in: tree) }
     }
 
     @inline(never)

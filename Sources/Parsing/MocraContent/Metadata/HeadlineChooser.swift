@@ -62,9 +62,11 @@ struct HeadlineChooser: ~Escapable {
         if !shortTitle.isEmpty, declared.isEmpty || site.isNamed(by: declared) { declared = shortTitle }
         var headings: [Node] = []
         var hasMain = false
-        func isWanted(_ tag: Tag) -> Bool { tag.headingLevel ?? 6 <= 3 || tag == .main }
-        tree.forEach(where: isWanted) { node in
-            if tree[node].tag == .main { hasMain = true } else { headings.append(node) }
+        let nodes = tree.listed()
+        for index in nodes.indices {
+            let tag = tree[nodes[index]].tag
+            if tag == .main { hasMain = true }
+            if tag.headingLevel != nil { headings.append(nodes[index]) }
         }
         let best =
             headingBelowSiteName(among: headings).map { Candidate(node: $0, score: .max) }

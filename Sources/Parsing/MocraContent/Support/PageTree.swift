@@ -53,16 +53,19 @@ typealias AttributeName = mocra_html_name
         return node == root ? 0 : self[node].next
     }
 
-    /// Calls `body` with each node that has a wanted tag, in the order of their indices.
-    @inline(__always)
-    func forEach(where isWanted: (Tag) -> Bool, _ body: (Node) -> Void) {
-        var index = 0
-        while true {
-            while index < nodes.count, !isWanted(NodeLinks(nodes[index]).tag) { index &+= 1 }
-            guard index < nodes.count else { return }
-            body(Node(truncatingIfNeeded: index))
-            index &+= 1
-        }
+    /// The nodes of the few elements that are searched for in the whole page, in ascending order. See
+    /// `mocra_html_tags.listed`.
+    @_lifetime(copy self)
+    func listed() -> Span<Node> {
+        let all = unsafe UnsafeBufferPointer(
+            start: tags.pointee.listed, count: Int(tags.pointee.listed_count))
+        return unsafe _overrideLifetime(Span(_unsafeElements: all), copying: self)
+    }
+
+    /// False if a search for a `base` element would be complete and find none.
+    package var mayHaveBase: Bool {
+        let nodes = listed()
+        return isCut || nodes.indices.contains { self[nodes[$0]].tag == .base }
     }
 
     @_lifetime(copy self)

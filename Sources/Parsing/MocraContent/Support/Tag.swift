@@ -39,6 +39,7 @@ extension Tag {
     static var a: Tag { Tag(MOCRA_HTML_A) }
     static var article: Tag { Tag(MOCRA_HTML_ARTICLE) }
     static var b: Tag { Tag(MOCRA_HTML_B) }
+    static var base: Tag { Tag(MOCRA_HTML_BASE) }
     static var blockquote: Tag { Tag(MOCRA_HTML_BLOCKQUOTE) }
     static var body: Tag { Tag(MOCRA_HTML_BODY) }
     static var br: Tag { Tag(MOCRA_HTML_BR) }

@@ -165,11 +165,12 @@ extension PageTree {
             markup(script).prefix(bytesMax).contains(anyOf: ["mathjax", "katex"])
                 || source(self[script].firstChild).prefix(bytesMax).contains(anyOf: ["mathjax", "katex"])
         }
-        func has(in nodes: Range<Int>) -> Bool {
-            nodes.contains { self[Node($0)].tag == .script && loads(Node($0)) }
+        let nodes = listed()
+        return nodes.indices.contains { index in
+            let node = nodes[index]
+            return (node < nodesMax || Int(node) >= count - nodesMax) && self[node].tag == .script
+                && loads(node)
         }
-        let all = 0..<count
-        return has(in: all.prefix(nodesMax)) || has(in: all.dropFirst(nodesMax).suffix(nodesMax))
     }
 
     @_lifetime(copy self)

@@ -4,6 +4,7 @@ internal import CMocraHTML
 struct HTMLWriter: Visitor, ~Copyable, ~Escapable {
     private let page: Page
     private var urls: URLSource
+    private var url = TextBuffer()
     private var out: TextBuffer
     private var collapsed = TextBuffer()
     /// White space is pending, and whether it would show: it does not at the start of a block.
@@ -128,12 +129,12 @@ struct HTMLWriter: Visitor, ~Copyable, ~Escapable {
 
     private mutating func open(link node: Node) {
         guard link == nil, page[node].hasContent else { return }
-        let url = urls.url(ofLink: node, in: tree)
+        urls.read(link: node, in: tree, to: &url)
         guard !url.isEmpty else { return }
         link = node
         startInline("<a")
-        write(attribute: "href", url.span)
-        write(attribute: "title", tree.decodedAttribute(.title, of: node))
+        out.append(attribute: "href", contentsOf: url)
+        out.append(attribute: "title", tree.decodedAttribute(.title, of: node))
         out.append(">")
     }
 
@@ -153,15 +154,6 @@ struct HTMLWriter: Visitor, ~Copyable, ~Escapable {
     private mutating func writeBreak() {
         if !out.isEmpty { out.append("<br>") }
         isInLine = false
-    }
-
-    private mutating func write(attribute name: StaticString, _ value: Bytes) {
-        guard !value.isEmpty else { return }
-        out.append(" ")
-        out.append(name)
-        out.append("=\"")
-        out.append(escaping: value, isAttribute: true)
-        out.append("\"")
     }
 
     private mutating func write(words: Bytes) {
@@ -188,9 +180,9 @@ struct HTMLWriter: Visitor, ~Copyable, ~Escapable {
     }
 
     private mutating func write(player node: Node) {
-        let url = urls.url(ofPlayer: node, in: tree)
+        urls.read(player: node, in: tree, to: &url)
         startInline("<a")
-        write(attribute: "href", url.span)
+        out.append(attribute: "href", contentsOf: url)
         out.append(">")
         write(words: tree.label(ofPlayer: node))
         out.append("</a>")
@@ -219,17 +211,30 @@ struct HTMLWriter: Visitor, ~Copyable, ~Escapable {
     }
 
     private mutating func write(image node: Node) {
-        let url = urls.url(ofImage: node, in: tree)
+        urls.read(image: node, in: tree, to: &url)
         guard !url.isEmpty else { return }
         startInline("<img")
-        write(attribute: "src", url.span)
-        write(attribute: "alt", tree.decodedAttribute(.alt, of: node))
-        write(attribute: "title", tree.decodedAttribute(.title, of: node))
+        out.append(attribute: "src", contentsOf: url)
+        out.append(attribute: "alt", tree.decodedAttribute(.alt, of: node))
+        out.append(attribute: "title", tree.decodedAttribute(.title, of: node))
         out.append(">")
     }
 }
 
 extension TextBuffer {
+    fileprivate mutating func append(attribute name: StaticString, _ value: Bytes) {
+        guard !value.isEmpty else { return }
+        append(" ")
+        append(name)
+        append("=\"")
+        append(escaping: value, isAttribute: true)
+        append("\"")
+    }
+
+    fileprivate mutating func append(attribute name: StaticString, contentsOf other: borrowing TextBuffer) {
+        append(attribute: name, other.span)
+    }
+
     fileprivate mutating func append(escapingContentsOf other: borrowing TextBuffer) {
         append(escaping: other.span)
     }

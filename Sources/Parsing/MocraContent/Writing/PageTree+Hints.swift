@@ -112,42 +112,78 @@ enum Numbering: UInt8 {
     case capitalRoman = 0x49
 }
 
+/// A class name that gives a hint, or the start of such names.
+private struct ClassName {
+    let text: StaticString
+    let isPrefix: Bool
+    let hints: Hints
+
+    /// The first match counts.
+    private static let known: [ClassName] = [
+        names(.line, "line", "ace_line", "code-line", "cm-line", "view-line", "token-line"),
+        names(.gutter, "gutter", "blob-num", "code-line-number", "hljs-ln-numbers", "rouge-gutter"),
+        names(.gutter, "ln", "lnt"),
+        names(.listing, "code", "codeblock", "code-block", "cm-content", "ace_text-layer", "fragment"),
+        names(.listing, "highlight", "sourcecode", "view-lines"),
+        names(.listing | .preformatted, "programlisting"),
+        names(.codeCell, "blob-code"),
+        names(.math, "math", "arithmatex", "latex", "tex", "mathjax-tex"),
+        names(.renderedMath, "mathjax", "katex-html"),
+        names(.spaced, "d-block"),
+        names(.container, "flex", "d-flex"),
+        names(.edit, "editsection", "mw-editsection"),
+        names(.struck, "line-through", "text-decoration-line-through"),
+        names(.unselectable, "select-none"),
+        // Doxygen's style sheet hides these tooltips.
+        names(.hidden, "ttc"),
+        prefixes(.gutter, "lineno", "linenum", "line-num"),
+        prefixes(.math, "math-", "mwe-math-fallback"),
+        prefixes(.renderedMath, "mathjax_"),
+        prefixes(.keepsLines, "whitespace-pre"),
+        prefixes([], "copyr"),
+        prefixes(.copy, "clipboard", "copy"),
+    ].flatMap { $0 }
+
+    private static let groups: [[ClassName]] = known.reduce(into: Array(repeating: [], count: 256)) {
+        $0[group(of: Bytes($1.text))].append($1)
+    }
+
+    /// By `group`, a bit for each length that a known name can have. It rules out nearly all other names.
+    static let lengths: [UInt32] = groups.map { names in
+        names.reduce(0) { $0 | ($1.isPrefix ? UInt32.max : 1) << $1.text.utf8CodeUnitCount }
+    }
+
+    /// A hash of the first two bytes, without their case.
+    static func group(of name: Bytes) -> Int { Int((name.first | 0x20) &* 29 &+ (name[orZero: 1] | 0x20)) }
+
+    static func hints(of word: Bytes) -> Hints {
+        let match = groups[group(of: word)].first {
+            ($0.isPrefix || $0.text.utf8CodeUnitCount == word.count) && word.hasPrefix($0.text)
+        }
+        return match?.hints ?? []
+    }
+
+    private static func names(_ hints: Hints, _ texts: StaticString...) -> [ClassName] {
+        texts.map { ClassName(text: $0, isPrefix: false, hints: hints) }
+    }
+
+    private static func prefixes(_ hints: Hints, _ texts: StaticString...) -> [ClassName] {
+        texts.map { ClassName(text: $0, isPrefix: true, hints: hints) }
+    }
+}
+
 extension Hints {
     @inline(never)
     fileprivate init(classes: Bytes) {
+        let lengths = ClassName.lengths
         var rest = classes
         self = []
-        while case let word = rest.takeWord(), !word.isEmpty { self |= Hints(className: word) }
-    }
-
-    @inline(__always)
-    private init(className name: Bytes) {
-        self =
-            switch name {
-            case "line", "ace_line", "code-line", "cm-line", "view-line", "token-line": .line
-            case "gutter", "blob-num", "code-line-number", "hljs-ln-numbers", "rouge-gutter", "ln", "lnt":
-                .gutter
-            case "code", "codeblock", "code-block", "cm-content", "ace_text-layer", "fragment", "highlight",
-                "sourcecode", "view-lines":
-                .listing
-            case "programlisting": .listing | .preformatted
-            case "blob-code": .codeCell
-            case "math", "arithmatex", "latex", "tex", "mathjax-tex": .math
-            case "mathjax", "katex-html": .renderedMath
-            case "d-block": .spaced
-            case "flex", "d-flex": .container
-            case "editsection", "mw-editsection": .edit
-            case "line-through", "text-decoration-line-through": .struck
-            case "select-none": .unselectable
-            // Doxygen's style sheet hides these tooltips.
-            case "ttc": .hidden
-            case _ where name.hasPrefix(anyOf: ["lineno", "linenum", "line-num"]): .gutter
-            case _ where name.hasPrefix(anyOf: ["math-", "mwe-math-fallback"]): .math
-            case _ where name.hasPrefix("mathjax_"): .renderedMath
-            case _ where name.hasPrefix("whitespace-pre"): .keepsLines
-            case _ where name.hasPrefix(anyOf: ["clipboard", "copy"]) && !name.hasPrefix("copyr"): .copy
-            default: []
+        while case let word = rest.takeWord(), !word.isEmpty {
+            guard lengths[ClassName.group(of: word)] &>> UInt32(min(word.count, 31)) & 1 != 0 else {
+                continue
             }
+            self |= ClassName.hints(of: word)
+        }
     }
 
     fileprivate init(style: Bytes) {

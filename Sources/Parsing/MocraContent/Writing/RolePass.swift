@@ -243,7 +243,9 @@ extension RolePass {
             return depths.pre == 0 && tree.showsState(node) ? .checkbox : .spaced
         case .player:
             guard depths.pre == 0, depths.control == 0 else { return .skip }
-            return urls.url(ofPlayer: node, in: tree).isEmpty ? .skip : .player
+            var url = TextBuffer()
+            urls.read(player: node, in: tree, to: &url)
+            return url.isEmpty ? .skip : .player
         case .image:
             return facts.hints.has(.math) && !tree.attribute(.alt, of: node).isEmpty ? .math : .image
         default: if depths.pre > 0 { return facts.role }

@@ -10,36 +10,35 @@ struct URLSource {
 
     init(_ resolve: @escaping WrittenContent.Resolver) { self.resolve = resolve }
 
-    mutating func url(ofLink node: Node, in tree: PageTree) -> TextBuffer {
+    /// Like the next two, this replaces the content of `url`, so that a writer needs only one buffer.
+    mutating func read(link node: Node, in tree: PageTree, to url: inout TextBuffer) {
+        url.removeAll()
         let reference = tree.decodedAttribute(.href, of: node)
-        if reference.isEmpty, !tree.hasAttribute(.href, of: node) { return TextBuffer() }
-        return resolved(reference.trimmed())
+        if !reference.isEmpty || tree.hasAttribute(.href, of: node) { write(reference.trimmed(), to: &url) }
     }
 
-    mutating func url(ofImage node: Node, in tree: PageTree) -> TextBuffer {
+    mutating func read(image node: Node, in tree: PageTree, to url: inout TextBuffer) {
+        url.removeAll()
         let reference = tree.reference(ofImage: node)
-        return reference.isEmpty ? TextBuffer() : resolved(reference)
+        if !reference.isEmpty { write(reference, to: &url) }
     }
 
     /// What an `iframe`, `video` or `audio` element plays.
-    mutating func url(ofPlayer node: Node, in tree: PageTree) -> TextBuffer {
-        guard tree.isPlayer(node) else { return TextBuffer() }
-        var url = url(ofImage: node, in: tree)
+    mutating func read(player node: Node, in tree: PageTree, to url: inout TextBuffer) {
+        guard tree.isPlayer(node) else { return url.removeAll() }
+        read(image: node, in: tree, to: &url)
         var children = tree.children(of: node)
         while url.isEmpty, tree[node].tag != .iframe, let child = children.next() {
-            if tree[child].tag == .source { url = self.url(ofImage: child, in: tree) }
+            if tree[child].tag == .source { read(image: child, in: tree, to: &url) }
         }
-        return url
     }
 
-    private mutating func resolved(_ reference: Bytes) -> TextBuffer {
-        var url = TextBuffer()
-        guard !isExhausted, !reference.hasUnsafeScheme else { return url }
+    private mutating func write(_ reference: Bytes, to url: inout TextBuffer) {
+        guard !isExhausted, !reference.hasUnsafeScheme else { return }
         resolve(reference, &url)
         bytes += url.count
         isExhausted = bytes > bytesMax
         if url.span.hasUnsafeScheme { url.removeAll() }
-        return url
     }
 }
 

@@ -15,7 +15,8 @@ extension HTMLDocument {
         }
         var keep = selection?.mask ?? [UInt8](repeating: 1, count: nodeCount)
         tags.apply(to: &keep, in: self)
-        let resolver = LinkResolver(base: baseURL, queryEncoding: queryEncoding)
+        let base = isXML || withTree({ $0.mayHaveBase }) ? baseURL : url
+        let resolver = LinkResolver(base: base, queryEncoding: queryEncoding)
         // The whole page includes the hidden parts that the selection keeps. A page without any needs none.
         var content = write(format, root: 0, keep: keep, resolver: resolver) {
             extent == .wholePage && self.contentSelection().mask[Int($0)] == ContentSelection.keptHidden
