@@ -173,8 +173,20 @@ def test_short_figures_beside_a_support_number_make_real_pages(lab, has_any_numb
         return Reply(text) if number or has_any_number else None
 
     site = Scripted(lab, {"/": links(*(f"/{number}" for number in range(1, 30)))}, gauge)
-    items, summary = crawl(lab, site, "--strict")
-    assert not errors(items) and site.extra_requests(items) == 2 and not summary["warnings"]
+    items, summary = crawl(lab, site)
+    assert not errors(items) and site.extra_requests(items) == (5 if has_any_number else 3)
+    assert warnings(summary).keys() == ({"same_result"} if has_any_number else set())
+
+
+def test_the_number_of_one_of_two_servers_is_no_figure(lab):
+    """The first request for a page again happens to reach the same server."""
+    numbers, servers = itertools.count(7_000_000), itertools.cycle((1, 2))
+
+    def answer(path):
+        return Reply(f"<title>Oops</title><p>Nothing here, says web {next(servers)}. Quote {next(numbers)}.")
+
+    crawl(lab, Scripted(lab, topics(*DEAD), answer), *ONE_AT_A_TIME)
+    assert kept_junk(lab) == 1
 
 
 def test_a_clock_on_the_page_for_missing_urls_is_no_figure(lab):

@@ -28,15 +28,13 @@ struct SamePageProbes {
     mutating func run(
         _ group: inout Group, _ likeness: PageLikeness, known: PendingRequest?, reporting: inout [UInt64]
     ) async {
+        var figures: Figures = .absent
         if likeness.relation(to: group.likeness) == .apartFromNumbers, !group.ignoresNumbers {
-            guard let figures = await findFigures(group, likeness) else { return }
-            group.ignoresNumbers = figures != .long
-            if figures != .absent {
-                // Such pages are never missing, and no notices unless they have replaced a known page.
-                let isStandIn: Bool =
-                    if figures == .short { await askAgain(known, group) == .same } else { false }
-                group.finding = isStandIn ? .standIn : .real
-                if !isStandIn { group.likeness.isNotice = false }
+            guard let found = await findFigures(group, likeness) else { return }
+            (figures, group.ignoresNumbers) = (found, found != .long)
+            guard group.ignoresNumbers else {
+                group.likeness.isNotice = false
+                group.finding = .real
                 return
             }
         }
@@ -54,6 +52,7 @@ struct SamePageProbes {
             evidence.knownPage = await askAgain(known, group)
         }
         group.finding = evidence.finding
+        if figures == .short { await weighShortFigures(&group, likeness) }
         guard group.finding == .missing, folder != "/", context.modules[attempt.module].changes != nil else {
             return
         }
@@ -61,6 +60,21 @@ struct SamePageProbes {
         guard let response = await fetchImpossible(in: "/"), answer(response, group) == .same else {
             group.finding = .throughoutFolder
             return
+        }
+    }
+
+    /// Corrects the finding for pages that also differ in a short number, which a second request has repeated.
+    private mutating func weighShortFigures(_ group: inout Group, _ likeness: PageLikeness) async {
+        switch group.finding {
+        case .untested: group.ignoresNumbers = false
+        case .real: group.likeness.isNotice = false
+        case .missing, .everywhere:
+            // It may be the number of one of a few servers.
+            for _ in 0..<2 {
+                if await findFigures(group, likeness) == .absent { return }
+            }
+            group.finding = .real
+        case .standIn, .gate, .throughoutFolder: break
         }
     }
 
