@@ -64,18 +64,22 @@ def test_a_stretch_of_a_named_page_under_its_title_is_a_copy(lab: Lab, flag: str
         "/first": document("Saws", f"<h1>Saws</h1>{first}"),
         "/mixed": document("Saws", f"<h1>Saws</h1><p>{prose(1)}<p>15 EUR"),
         "/second": document("An answer", second),
+        "/quoted": document("Saws", f"<h1>An answer</h1>{second}"),
     }
-    thread = document("Saws", f"<h2>Saws</h2>{first}{second}", dict.fromkeys(others, "Link"))
+    thread = document("Saws", f"<h2>Saws</h2>{first}<h3>An answer</h3>{second}", dict.fromkeys(others, "Link"))
     site = Site(lab, {"/": document("Home", prose(0), {"/saws": "Saws"}), "/saws": thread} | others)
-    assert set(crawl(lab, site, "--documents", flag)[0]) == {"/", "/saws", "/mixed", "/second"}
+    assert set(crawl(lab, site, "--documents", flag)[0]) == {"/", "/saws", "/mixed", "/second", "/quoted"}
 
 
 def test_an_export_without_text_gets_a_row_only_if_it_is_saved(lab: Lab) -> None:
-    def download(**headers: str) -> Reply:
-        return Reply(b"\x1f\x8b\x08", "application/gzip", 200, {"Content-Disposition": "attachment"} | headers)
+    def download(length: int | None = None, **headers: str) -> Reply:
+        headers["Content-Disposition"] = "attachment"
+        return Reply(lambda: [b"\x1f\x8b\x08"], "application/gzip", 200, headers, length)
 
-    site = site_of(lab, {"/export.gz": download(), "/stored.gz": download(ETag='"1"')})
-    assert set(crawl(lab, site, "--documents", "--no-state")[0]) == {"/", "/stored.gz"}
+    # The first link with a text is named by it.
+    kept = {"/named.gz": download(), "/stored.gz": download(ETag='"1"'), "/sized.gz": download(3)}
+    site = site_of(lab, kept | {"/export.gz": download()})
+    assert set(crawl(lab, site, "--documents", "--no-state")[0]) == {"/", *kept}
     assert "/export.gz" in crawl(lab, site, "--no-state")[0]
     assert "/export.gz" in crawl(lab, site, "--documents", "--save", "files", "--save-type", "gz")[0]
 

@@ -83,7 +83,7 @@ struct CopyRules: CopyJudge {
         details.standing.parent = response.parent
         details.standing.isListed = response.parent == nil || index.listed.contains(link.fingerprint.low)
         details.standing.isTitled = names.contains {
-            index.links.isFirst(link.fingerprint.low, with: $0, host: page.url.hostHash)
+            index.links.isFirst(link.fingerprint.low, with: $0[...].stableHash, host: page.url.hostHash)
         }
         page.text.details = details
     }
@@ -162,11 +162,17 @@ struct CopyRules: CopyJudge {
         if let original = titled.first(where: { $0.url == subject }), let other = original.text.details,
             other.standing.parent != nil, self.rank(of: original.text, at: original.url) <= rank,
             other.heading == details.heading && cover.isView(of: original.text)
-                || other.standing.isTitled && cover.isView(of: original.text, mayBePart: true)
+                || isAbout(other, page, index) && cover.isView(of: original.text, mayBePart: true)
         {
             return .copy(of: original.url)
         }
         return !titled.isEmpty && cover.isList ? .list : nil
+    }
+
+    /// Whether a page's heading is the name of another page. A post that a list quotes has its own.
+    private func isAbout(_ other: DocumentText.Details, _ page: HeldCopy, _ index: TextIndex) -> Bool {
+        guard let own = page.text.details, own.standing.canonical != .own else { return false }
+        return index.links.isFirst(other.standing.link, with: own.heading, host: page.url.hostHash)
     }
 
     /// The page's canonical URL, if it is a copy of that page. Only a linked page may have another title.

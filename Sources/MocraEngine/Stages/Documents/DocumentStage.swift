@@ -201,13 +201,15 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
     /// Whether a response is a download without readable text, which the site makes for each request.
     private static func isExport(_ response: borrowing Response) -> Bool {
         response.header("content-disposition")?.lowercased().hasPrefix("attachment") == true
-            && response.header("etag") == nil && response.header("last-modified") == nil
+            && response.header("content-length") == nil && response.header("etag") == nil
+            && response.header("last-modified") == nil
             && !response.hasContent && response.documentFormat == nil && response.contentType?.isText != true
     }
 
     private func isUnwantedExport(_ attempt: Attempt) -> Bool {
         readings[attempt.id]?.isExport == true && attempt.page.nodeIndex == 0 && !attempt.page.isStart
             && attempt.output.notes[.fileHash] == nil && !attempt.output.items.isEmpty
+            && LinkNote(attempt.page.request)?.isNamed != true
             && !isListed(attempt.page.redirectChain.first ?? attempt.url)
     }
 

@@ -33,8 +33,9 @@ struct LinkIndex: Sendable {
         return old?.number ?? link == link
     }
 
-    func isFirst(_ link: UInt64, with label: String, host: UInt64) -> Bool {
-        facts[Self.key(label: label[...].stableHash, host)]?.number == link
+    /// - Parameter label: The hash of a link's text.
+    func isFirst(_ link: UInt64, with label: UInt64, host: UInt64) -> Bool {
+        facts[Self.key(label: label, host)]?.number == link
     }
 
     /// Whether a text has named the URL. One that also leads to other URLs, such as "Print", names none.
