@@ -217,6 +217,7 @@ let package = Package(
                 portable("NIOPosix", of: "swift-nio"), portable("NIOHTTP1", of: "swift-nio"),
                 portable("NIOHTTP2", of: "swift-nio-http2"), portable("NIOSSL", of: "swift-nio-ssl"),
                 portable("NIOHTTPCompression", of: "swift-nio-extras"),
+                portable("NIOEmbedded", of: "swift-nio"),
             ],
             swiftSettings: swiftSettings),
         .target(name: "MocraClientFoundation", dependencies: ["MocraClient"], swiftSettings: swiftSettings),

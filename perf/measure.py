@@ -67,7 +67,8 @@ def fetch(options: argparse.Namespace) -> Samples:
 
 
 def client(options: argparse.Namespace) -> Samples:
-    programs = {"FetchClient": "mocra-clients", "AsyncHTTPClient": "async-http-client-peer"}
+    programs = dict.fromkeys(["FetchClient", "Portable"], "mocra-clients")
+    programs["AsyncHTTPClient"] = "async-http-client-peer"
     with origin.origin(max(os.sched_getaffinity(0)), 64) as server:
         for protocol, kib in itertools.product(compare_clients.PROTOCOLS, compare_clients.SIZES_KIB):
             (Path(server.ca).parent / f"site/{kib}.bin").write_bytes(os.urandom(kib << 10))
