@@ -2,8 +2,8 @@ package import MocraFastPath
 
 /// Identifies a request in a `RequestTable`. It becomes stale when the request is removed.
 package struct RequestID: Sendable, Hashable {
-    var slot: UInt32
-    var generation: UInt32
+    package var slot: UInt32
+    package var generation: UInt32
 }
 
 /// A request that is queued or leased.

@@ -5,6 +5,7 @@
 /// extension Note<Bool> { static let isDraft: Note = Note() }
 /// ```
 /// For a value that is stored with a request, see `RequestNote`.
+@usableFromInline
 package final class Note<Value: Sendable>: Sendable {
     /// Whether it concerns an output's dispatches, and so stays when the output's items are dropped.
     let staysWithDispatches: Bool
@@ -13,6 +14,7 @@ package final class Note<Value: Sendable>: Sendable {
 }
 
 /// The values of some notes. The core carries them without reading them, and a page without any pays nothing.
+@usableFromInline
 package struct Notes: Sendable {
     private struct Entry: Sendable {
         let note: ObjectIdentifier
@@ -30,11 +32,12 @@ package struct Notes: Sendable {
 
     init() {}
 
+    /// Only a note that is set reaches generic code, which is not specialized for the features' module.
     package subscript<Value>(note: Note<Value>) -> Value? {
-        get { entries.first { $0.note == ObjectIdentifier(note) }.flatMap { $0.box as? Box<Value> }?.value }
+        @inlinable get { index(of: ObjectIdentifier(note)).map { value(at: $0) } }
         set {
             let id: ObjectIdentifier = ObjectIdentifier(note)
-            if let index = entries.firstIndex(where: { $0.note == id }) { entries.remove(at: index) }
+            if let index = index(of: id) { entries.remove(at: index) }
             guard let newValue else { return }
             entries.append(Entry(note: id, staysWithDispatches: note.staysWithDispatches, box: Box(newValue)))
         }
@@ -44,6 +47,15 @@ package struct Notes: Sendable {
     package subscript(flag note: Note<Bool>) -> Bool {
         get { self[note] ?? false }
         set { self[note] = newValue ? true : nil }
+    }
+
+    @usableFromInline
+    func index(of note: ObjectIdentifier) -> Int? { entries.firstIndex { $0.note == note } }
+
+    @usableFromInline
+    func value<Value: Sendable>(at index: Int) -> Value {
+        guard let box = entries[index].box as? Box<Value> else { preconditionFailure("a note has one type") }
+        return box.value
     }
 
     var ofDispatches: Notes {

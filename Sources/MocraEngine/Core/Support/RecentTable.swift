@@ -3,16 +3,21 @@ import Synchronization
 
 /// A table that forgets the keys that were not used lately. It has two generations, and drops the older when
 /// the newer is full.
+///
+/// It is inlinable, so that the features' module gets specialized code.
+@usableFromInline
 package struct RecentTable<Value: Sendable>: Sendable {
-    private let generationMax: Int
-    private var young: [UInt64: Value] = [:]
-    private var old: [UInt64: Value] = [:]
+    @usableFromInline let generationMax: Int
+    @usableFromInline var young: [UInt64: Value] = [:]
+    @usableFromInline var old: [UInt64: Value] = [:]
 
     package init(generationMax: Int) { self.generationMax = generationMax }
 
     /// Reading does not count as a use.
+    @inlinable
     package subscript(key: UInt64) -> Value? { young[key] ?? old[key] }
 
+    @inlinable
     package mutating func update<Result>(
         _ key: UInt64, default initial: @autoclosure () -> Value, _ change: (inout Value) -> Result
     ) -> Result {

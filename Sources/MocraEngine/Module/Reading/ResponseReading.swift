@@ -20,10 +20,12 @@ enum ResponseReading: Sendable {
 
     /// It makes no request, and remembers nothing. `SamePageStage` adds what only other pages can show.
     init(_ response: borrowing Response, _ policies: PagePolicies) {
-        let stub: StubPage? = response.bodyBytes <= PageForward.bodyBytesMax ? StubPage(response) : nil
+        let isMissing: Bool = response.status == 404 || response.status == 410
+        let stub: StubPage? =
+            !isMissing && response.bodyBytes <= PageForward.bodyBytesMax ? StubPage(response) : nil
         if let standIn = StandIn(response, stub) {
             self = .standIn(standIn)
-        } else if response.status == 404 || response.status == 410 {
+        } else if isMissing {
             self = .missing
         } else if !response.isSuccess {
             self = Self.refusals.contains(response.status) ? .withheld : .unsuccessful
