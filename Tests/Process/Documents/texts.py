@@ -76,9 +76,9 @@ def test_an_export_without_text_gets_a_row_only_if_it_is_saved(lab: Lab) -> None
         headers["Content-Disposition"] = "attachment"
         return Reply(lambda: [b"\x1f\x8b\x08"], "application/gzip", 200, headers, length)
 
-    # The first link with a text is named by it.
     kept = {"/named.gz": download(), "/stored.gz": download(ETag='"1"'), "/sized.gz": download(3)}
-    site = site_of(lab, kept | {"/export.gz": download()})
+    labels = dict.fromkeys((*kept, "/export.gz"), "Download") | {"/named.gz": "Annual report"}
+    site = Site(lab, kept | {"/": document("Home", prose(0), labels), "/export.gz": download()})
     assert set(crawl(lab, site, "--documents", "--no-state")[0]) == {"/", *kept}
     assert "/export.gz" in crawl(lab, site, "--no-state")[0]
     assert "/export.gz" in crawl(lab, site, "--documents", "--save", "files", "--save-type", "gz")[0]

@@ -173,7 +173,7 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
         }
         if let index = order.index {
             remember(verdict, attempt, note, index)
-            if case .commit = verdict, isDetour(attempt) || isUnwantedExport(attempt) {
+            if case .commit = verdict, isDetour(attempt) || isUnwantedExport(attempt, index.links) {
                 attempt.output.replaceItems(with: ItemBatch())
                 attempt.output.skip(for: .dropped)
             }
@@ -206,11 +206,12 @@ final class DocumentStage: TurnReview, ResponseStage, VerdictStage {
             && !response.hasContent && response.documentFormat == nil && response.contentType?.isText != true
     }
 
-    private func isUnwantedExport(_ attempt: Attempt) -> Bool {
-        readings[attempt.id]?.isExport == true && attempt.page.nodeIndex == 0 && !attempt.page.isStart
-            && attempt.output.notes[.fileHash] == nil && !attempt.output.items.isEmpty
-            && LinkNote(attempt.page.request)?.isNamed != true
-            && !isListed(attempt.page.redirectChain.first ?? attempt.url)
+    private func isUnwantedExport(_ attempt: Attempt, _ links: LinkIndex) -> Bool {
+        guard readings[attempt.id]?.isExport == true, attempt.page.nodeIndex == 0, !attempt.page.isStart,
+            attempt.output.notes[.fileHash] == nil, !attempt.output.items.isEmpty
+        else { return false }
+        let link: WebURL = attempt.page.redirectChain.first ?? attempt.url
+        return !isListed(link) && !links.isNamed(link.fingerprint.low, host: link.hostHash)
     }
 
     /// Adds what a page has taught a crawl for documents to the page's commit.
