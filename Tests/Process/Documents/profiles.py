@@ -160,6 +160,12 @@ def test_a_resume_fetches_the_sitemaps_entries_that_look_like_archives(lab: Lab)
     assert set(posts) <= set(site.paths) and not set(ARCHIVES) & set(site.paths)
 
 
+def test_a_later_pass_leaves_the_archives_out_too(lab: Lab) -> None:
+    site = blog(lab)
+    crawl(lab, site, "--documents", "--changes")
+    assert crawl(lab, site, "--documents", "--changes")[0] == {} and set(site.paths).isdisjoint(ARCHIVES)
+
+
 def test_a_later_pass_fetches_the_archives_once_the_sitemap_is_off(lab: Lab) -> None:
     site = blog(lab)
     crawl(lab, site, "--documents", "--changes")

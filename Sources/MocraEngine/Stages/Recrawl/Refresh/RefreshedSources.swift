@@ -28,7 +28,8 @@ struct RefreshedSources: Sendable {
     /// - Parameter isLink: False for a request of the history, which queues the lists that led to documents.
     func skip(_ page: PageRow, _ id: HistoryKeys.ID, isLink: Bool, _ pass: HistoryPass) -> Bool {
         guard page.coverage == nil else { return vouch(for: page, id, pass) }
-        guard isLink, !pass.plan.isFull else { return false }
+        // The part of a sitemap has no item either, but is no view.
+        guard isLink, !pass.plan.isFull, page.step != SiteSitemap.key.name else { return false }
         // A page's redirect has no item if it only leads a guest to a login.
         let isRead = page.hasContent || page.readAt != 0 && page.step == SitePage.key.name
         let isView = isRead && page.itemCount == 0 && page.goneSince == 0 && !page.revisit.isAnnounced
