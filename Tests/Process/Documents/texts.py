@@ -66,7 +66,9 @@ def test_a_stretch_of_a_named_page_under_its_title_is_a_copy(lab: Lab, flag: str
         "/second": document("An answer", second),
         "/quoted": document("Saws", f"<h1>An answer</h1>{second}"),
     }
-    thread = document("Saws", f"<h2>Saws</h2>{first}<h3>An answer</h3>{second}", dict.fromkeys(others, "Link"))
+    thread = document(
+        "Saws", f"<h2>Saws</h2>{first}<h3>An answer</h3>{second}", dict.fromkeys(others, "Link")
+    )
     site = Site(lab, {"/": document("Home", prose(0), {"/saws": "Saws"}), "/saws": thread} | others)
     assert set(crawl(lab, site, "--documents", flag)[0]) == {"/", "/saws", "/mixed", "/second", "/quoted"}
 
