@@ -63,7 +63,7 @@ struct SamePageProbes {
         }
     }
 
-    /// Corrects the finding for pages that also differ in a short number, which a second request has repeated.
+    /// Corrects the finding for pages that also differ in a short number, which a second request repeated.
     private mutating func weighShortFigures(_ group: inout Group, _ likeness: PageLikeness) async {
         switch group.finding {
         case .untested: group.ignoresNumbers = false
