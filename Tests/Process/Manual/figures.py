@@ -1,5 +1,6 @@
 """The figures of the README and of docs/performance.md are those of the saved results."""
 
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -15,6 +16,13 @@ def check(*options):
 def test_the_published_figures_are_the_saved_ones():
     done = check()
     assert done.returncode == 0, done.stderr
+
+
+def test_the_requests_per_document_are_those_of_the_table():
+    readme, tables = ((ROOT / name).read_text() for name in ("README.md", "docs/performance.md"))
+    wiki, wget, forum = re.findall(r"takes \[?(\d+(?:\.\d+)?)", readme)
+    assert re.search(rf"\| MediaWiki [\d.]+ \| {wget} \| {wiki} \|", tables)
+    assert f"| Spirit, a forum | {forum} |" in tables
 
 
 def test_a_rate_that_has_drifted_is_noticed(tmp_path):
