@@ -1,5 +1,5 @@
 import MocraFastPath
-import Synchronization
+public import Synchronization
 
 /// A table that forgets the keys that were not used lately. It has two generations, and drops the older when
 /// the newer is full.
@@ -32,27 +32,38 @@ package struct RecentTable<Value: Sendable>: Sendable {
 }
 
 /// A `RecentTable` for all lanes, in parts that each have their own lock. Keys must be hashes.
+@usableFromInline
 package final class SharedRecentTable<Value: Sendable>: Sendable {
-    private final class Part: Sendable {
-        let table: Mutex<RecentTable<Value>>
+    @usableFromInline
+    final class Part: Sendable {
+        @usableFromInline let table: Mutex<RecentTable<Value>>
 
         init(generationMax: Int) { table = Mutex(RecentTable(generationMax: generationMax)) }
     }
 
     private let generationMax: Int
     /// Each is made when it is first changed, since a short run uses few of them.
-    private let parts = InlineArray<16, AtomicLazyReference<Part>> { _ in AtomicLazyReference() }
+    @usableFromInline
+    let parts = InlineArray<16, AtomicLazyReference<Part>> { _ in AtomicLazyReference() }
 
     package init(generationMax: Int) { self.generationMax = generationMax }
 
-    package subscript(key: UInt64) -> Value? { parts[Int(key >> 60)].load()?.table.withLock { $0[key] } }
+    @inlinable
+    package subscript(key: UInt64) -> Value? { existingPart(key)?.table.withLock { $0[key] } }
 
+    @inlinable
     package func update<Result: Sendable>(
         _ key: UInt64, default initial: @autoclosure () -> Value, _ change: @Sendable (inout Value) -> Result
     ) -> Result {
-        let index = Int(key >> 60)
-        let part = parts[index].load() ?? parts[index].storeIfNil(Part(generationMax: generationMax / 16))
-        return part.table.withLock { $0.update(key, default: initial(), change) }
+        (existingPart(key) ?? newPart(key)).table.withLock { $0.update(key, default: initial(), change) }
+    }
+
+    @inlinable
+    func existingPart(_ key: UInt64) -> Part? { parts[Int(key >> 60)].load() }
+
+    @usableFromInline
+    func newPart(_ key: UInt64) -> Part {
+        parts[Int(key >> 60)].storeIfNil(Part(generationMax: generationMax / 16))
     }
 
     package func removeAll() {
