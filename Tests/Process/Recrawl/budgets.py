@@ -5,6 +5,7 @@ from collections import Counter
 
 import pytest
 from Content.sites import Reply, Site, article, links, wait_until
+from Reachability.frontier import Web, page
 from Recrawl.passes import articles
 from Recrawl.recrawls import Crawl, changes
 
@@ -64,6 +65,23 @@ def test_known_pages_get_their_share_when_another_host_has_all_new_ones(lab):
     small.observers.append(lambda _: time.sleep(0.02))
     crawl.run(large.url, "--max-pages=25", "--concurrency=1", code=4)
     assert kinds(crawl.items)["changed"] >= 12 and kinds(crawl.items)["new"] >= 11
+
+
+def test_known_pages_get_their_share_among_thousands_of_new_hosts(lab):
+    names = [f"site{number}.test" for number in range(12_000)]
+
+    def serve(host, path):
+        first = 20 * int(host[4:-5]) % (len(names) - 20)
+        return page(host, [web.url(name) for name in names[first + 1 : first + 21]]) if path == "/" else None
+
+    web = Web(lab, names, serve)
+    flags = (web.url(names[0]), "--allow-host=*", "--changes", "--state=state", "--max-pages=400")
+    web.crawl(*flags, code=4)
+    web.requests.clear()
+    figures = web.crawl(*flags, code=4)["changes"]["freshness"]
+    assert figures["refreshed"] >= 195 and figures["new"] >= 195, figures
+    # New hosts are not asked for their robots.txt while their pages have to wait.
+    assert len(web.requests) < 3_000
 
 
 def test_a_pass_continues_the_queue_and_a_seeds_new_links_come_first(lab):

@@ -56,6 +56,8 @@ package enum Turn<Payload: Sendable>: Sendable {
     case later(Payload, priority: Int?)
     /// Its host pauses for a moment.
     case wait
+    /// Its host pauses for longer, or until it is expedited. Meanwhile no further hosts begin a visit.
+    case hold
     case skip(SkipReason)
 }
 

@@ -21,6 +21,14 @@ extension FrontierMachine {
         return previous
     }
 
+    /// Starts the visit of a host in memory ahead of the waiting ones, and ends its hold.
+    mutating func expedite(host name: String) {
+        guard let host = hosts.indicesByName[name[...]] else { return }
+        hosts[host].heldUntil = LoopInstant(nanoseconds: 0)
+        workingSet.expedite(host)
+        reschedule(host)
+    }
+
     /// Applies the current rules to the hosts in memory. Complexity: O(hosts).
     mutating func applyRules() {
         for host in hosts.indicesByName.values { applyRules(to: host) }

@@ -317,6 +317,10 @@ package struct FrontierMachine<Payload: Sendable>: Sendable {
         case .fetch: return nil
         case .skip(let reason): action = .skip(id, reason)
         case .wait: hosts[host].targetTurnAt = max(hosts[host].targetTurnAt, now.advanced(byMs: 20))
+        case .hold:
+            // All members may be held, and together get about 2,000 turns a second.
+            hosts[host].heldUntil = now.advanced(byMs: max(20, workingSet.memberCount / 2))
+            workingSet.pauseGrowth(at: now)
         case .later(let payload, let priority):
             table[id].subject = RequestSubject(table[id].url, parent: table[id].subject.parent, payload)
             table[id].priority = priority ?? table[id].priority
@@ -539,7 +543,7 @@ package struct FrontierMachine<Payload: Sendable>: Sendable {
         let isMember = workingSet.contains(host)
         let turnAt = hosts[host].address.turnAt ?? LoopInstant(nanoseconds: 0)
         let earliest = max(turnAt, hosts[host].groupTurnAt)
-        let pageTurnAt = max(earliest, hosts[host].targetTurnAt)
+        let pageTurnAt = max(earliest, hosts[host].targetTurnAt, hosts[host].heldUntil)
         // A member may be waiting for a robots.txt that redirects to a host outside the working set.
         let mayFetchRobots = limits.obeysRobots && !isHeld && (isMember || !hosts[host].tickets.isEmpty)
         let (page, robots, wait) = hosts.inPlace(host) { machine in

@@ -40,6 +40,8 @@ package struct HostMachine: Sendable {
     package var redirectedTo: String?
     /// When to look again at a page that waits for that host, or for a `TurnReview`.
     var targetTurnAt: LoopInstant = LoopInstant(nanoseconds: 0)
+    /// The end of a `Turn.hold`.
+    var heldUntil: LoopInstant = LoopInstant(nanoseconds: 0)
     /// Its pages and redirects, up to `FailureBudget.provenPages`.
     var served: UInt8 = 0
     /// Whether it has returned any status, for a page or a robots.txt.

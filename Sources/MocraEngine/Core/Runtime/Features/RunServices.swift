@@ -61,6 +61,12 @@ package struct RunServices: Sendable {
         return (judged.map { $0.refusal == nil }, count)
     }
 
+    /// Serves these hosts ahead of those that wait for a visit. One whose URLs are on disk needs two calls.
+    package func expedite(hosts: [String]) {
+        let groups = Dictionary(grouping: hosts) { KeyLayout.lane(ofHost: $0[...], count: lanes.count) }
+        for (lane, own) in groups { lanes[lane].expedite(hosts: own) }
+    }
+
     /// Refuses every queued URL, now and from now on.
     package func withdrawAll() { for lane in lanes { lane.withdrawAll() } }
 

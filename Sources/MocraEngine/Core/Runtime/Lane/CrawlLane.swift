@@ -118,6 +118,18 @@ import MocraFastPath
         }
     }
 
+    /// As `RunServices.expedite`, for hosts of this lane. From any thread.
+    nonisolated func expedite(hosts: [String]) {
+        post { lane in
+            guard !lane.control.isClosing else { return }
+            for host in hosts {
+                lane.queue.stored?.pager.expedite(host: host, &lane.queue.frontier)
+                lane.queue.frontier.expedite(host: host)
+            }
+            lane.pump()
+        }
+    }
+
     /// Makes every URL new again, for a run that has no work left. Returns the lane's progress.
     package func forgetPages() -> RunProgress {
         queue.frontier.forgetSeen()

@@ -61,7 +61,7 @@ final class RecrawlTurn: TurnReview {
         let due = RepeatedRequest.dueTime(of: page)
         let isShared = pass.plan.isScheduled && pass.isFed
         let isList = page.isStart || step.key == SiteSitemap.key
-        if isShared, due == nil, !isList, schedule.update({ $0.holdsNewPages }) { return .other(.wait) }
+        if isShared, due == nil, !isList, schedule.update({ $0.holdsNewPages }) { return .other(.hold) }
         let id = pass.id(of: page.request, step: page.nodeIndex)
         let isTrap = due == nil && entry.isJudged ? try isInTrap(page, host: id.host, pass) : false
         let mayBeSkipped = pass.wantsDocuments && pass.revisits == nil

@@ -8,6 +8,9 @@ struct RevisitFeeder: Sendable {
     private static let stepMs: Int = 10
     /// The most entries that one step reads.
     private static let stepCount: Int = 4_096
+    /// How often, and for how many hosts at most, known pages overtake the hosts of new ones.
+    private static let expediteMs: Int = 100
+    private static let expeditedMax: Int = 2_048
 
     private let sweeper: HistorySweeper
     private let schedule: Schedule
@@ -23,6 +26,7 @@ struct RevisitFeeder: Sendable {
     /// The refreshed pages when it was last rewound.
     private var rewoundAt: Int = 0
     private var dueScanAt: LoopInstant = LoopInstant(nanoseconds: 0)
+    private var expediteAt: LoopInstant = LoopInstant(nanoseconds: 0)
 
     private var pass: HistoryPass { sweeper.pass }
     private var context: FeatureContext { sweeper.context }
@@ -98,7 +102,19 @@ struct RevisitFeeder: Sendable {
         for start in stride(from: 0, to: entries.count, by: 1_024) {
             count += try await queue(entries[start...].prefix(1_024))
         }
+        if startedAt >= expediteAt { expediteHosts() }
         return count + (hasCarried ? try await queueCarried(isIdle: isIdle) : 0)
+    }
+
+    /// The frontier orders its hosts without regard to their pages, so known ones may fall behind their share.
+    private mutating func expediteHosts() {
+        expediteAt = LoopInstant.now().advanced(byMs: Self.expediteMs)
+        let hosts: [String] = schedule.update { state in
+            let share: Int = Int(Double(state.row.refreshed + state.row.new) * state.budget.share)
+            let behind: Int = state.holdsNewPages ? .max : max(0, share - state.row.refreshed)
+            return state.queue.queuedHosts(countMax: min(behind, Self.expeditedMax))
+        }
+        sweeper.services.expedite(hosts: hosts)
     }
 
     private var mayRewind: Bool { hasOverflowed && schedule.update { $0.row.refreshed } > rewoundAt }
@@ -196,6 +212,8 @@ struct RevisitFeeder: Sendable {
                 continue
             }
             request.page.request.priority = priority
+            let name: String = String(request.page.request.url.host)
+            schedule.update { $0.queue.queued(on: entry.id.host, named: name) }
             if schedule.skippedSeeds[entry.id.hash.low] != nil { request.page.parent = nil }
             batches[pass.revisits == nil && !row.isList, default: []].append((entry, request))
         }

@@ -2,6 +2,8 @@
 /// other URLs. In the frontier they go first, so only a few may be there while other URLs wait.
 struct RevisitQueueMachine: Sendable {
     private struct Host: Sendable {
+        /// Empty until one of its pages has been queued.
+        var name: String = ""
         var waiting: ArraySlice<ScheduleEntry> = []
         /// Its chosen pages in the frontier.
         var released: Int = 0
@@ -45,6 +47,8 @@ struct RevisitQueueMachine: Sendable {
         ready.insert(host)
         return true
     }
+
+    mutating func queued(on host: UInt64, named name: String) { hosts[host]?.name = name }
 
     /// A chosen page has ended, or needs no request.
     mutating func remove(_ id: HistoryKeys.ID, wasFetched: Bool) {
@@ -118,6 +122,11 @@ struct RevisitQueueMachine: Sendable {
     var spreadCount: Int { min(count, 64 * hosts.count) }
 
     func contains(_ id: HistoryKeys.ID) -> Bool { pages[id] != nil }
+
+    /// The names of some hosts that have chosen pages in the frontier.
+    func queuedHosts(countMax: Int) -> [String] {
+        Array(hosts.values.lazy.filter { $0.released > 0 && !$0.name.isEmpty }.map(\.name).prefix(countMax))
+    }
 
     // MARK: Helpers
 
