@@ -19,6 +19,7 @@ private final class Windows {
     func foundUrgent(_ key: FrontierKey, mayWait: Bool = true) -> Bool {
         machine.foundUrgent(key, mayWait: mayWait)
     }
+    func overtake(_ first: FrontierKey) -> [FrontierWindowMachine.Reading] { machine.overtake(first) }
     func waits(_ key: FrontierKey) -> [FrontierWindowMachine.Reading] { machine.waits(key) }
     func settled(_ key: FrontierKey) -> [FrontierWindowMachine.Reading] { machine.settled(key) }
     func more(_ host: UInt64) -> [FrontierWindowMachine.Reading] { machine.more(host) }
@@ -45,6 +46,17 @@ struct FrontierWindowTests {
         #expect(machine.more(1).isEmpty && machine.heldCount == 9)
         // All URLs are in memory again, so a new URL is buffered too.
         #expect(machine.found(key(19)))
+    }
+
+    @Test func `a full window reads on request only what goes before its URLs`() {
+        let machine = Windows(budget: 16)
+        let pages = (1...20 as ClosedRange<UInt64>).map { key($0, depth: 1) }
+        #expect(pages.count(where: machine.found) == 16 && machine.overtake(pages[0]).isEmpty)
+        #expect(!machine.found(key(21)))
+        #expect(machine.overtake(pages[0]) == [.init(host: 1, from: key(21), count: 16)])
+        #expect(machine.overtake(pages[0]).isEmpty)
+        #expect(machine.read([key(21), pages[0]], host: 1, next: pages[1]) == [true, false])
+        #expect(machine.overtake(key(21)).isEmpty)
     }
 
     @Test func `redirect targets that pile up at a host stay on disk, and are read before its other URLs`() {

@@ -293,6 +293,14 @@ package struct FrontierWindowMachine: Sendable {
         return warm(host).map { [$0] } ?? []
     }
 
+    /// Reads into a full window, if the disk has URLs that go before `first`, its host's next one in memory.
+    mutating func overtake(_ first: FrontierKey) -> [Reading] {
+        guard let window = windows[first.host], !window.isCold, window.refusal == nil,
+            window.readingFrom == nil, let tail = window.tail, tail < first, load < 2 * budget + Self.countMin
+        else { return [] }
+        return [beginReading(first.host, from: tail, count: Self.countMin)]
+    }
+
     /// As `expedite`, for the host of a redirect's target, if there is memory for it.
     mutating func expediteIfRoom(_ host: UInt64) -> [Reading] {
         warmCount < hostsMax && !isCrowded ? expedite(host) : []
@@ -387,7 +395,10 @@ package struct FrontierWindowMachine: Sendable {
             return nil
         }
         // A warming host gets the smallest window, so that free memory serves as many hosts as possible.
-        let count = isItsTurn ? Self.countMin : capacity
+        return beginReading(host, from: tail, count: isItsTurn ? Self.countMin : capacity)
+    }
+
+    private mutating func beginReading(_ host: UInt64, from tail: FrontierKey, count: Int) -> Reading {
         windows[host]?.readingFrom = tail
         windows[host]?.awaited = count
         awaited += count

@@ -171,6 +171,10 @@ struct FrontierPager {
 
     mutating func expedite(host: String, _ frontier: inout LaneFrontier) {
         read(windows.expedite(layout.hostKey(host[...])), &frontier)
+        guard let index = frontier.hosts.indicesByName[host[...]],
+            let first = frontier.firstPayload(ofHost: index)?.place?.key
+        else { return }
+        read(windows.overtake(first), &frontier)
     }
 
     func hasStoredURLs(host: String) -> Bool { windows.hasMore(layout.hostKey(host[...])) }
