@@ -78,8 +78,10 @@ struct EngineBench {
         guard summary.errors.isEmpty, summary.retries * 100 <= summary.pages else {
             throw BenchFailure("fetches failed, so the result is invalid: \(summary.text())")
         }
-        guard lines == summary.pages, summary.items == summary.pages, summary.pages > 0 else {
-            throw BenchFailure("\(summary.pages) pages made \(lines) lines and \(summary.items) items")
+        // A time limit may end the tests that equal pages wait for, and those pages then stay queued.
+        let pages: Int = seconds == nil ? summary.pages : summary.ledger.done
+        guard lines == pages, summary.items == pages, pages > 0 else {
+            throw BenchFailure("\(pages) pages made \(lines) lines and \(summary.items) items")
         }
         guard size == .large || seconds != nil || summary.pages == treePages else {
             throw BenchFailure("\(summary.pages) of \(treePages) pages were found")
