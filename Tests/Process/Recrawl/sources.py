@@ -216,8 +216,9 @@ def test_the_list_keeps_the_delay_and_a_skipped_page_uses_no_budget(lab):
     wiki.edit("Index", wiki.texts["Index"] + " And more.")
     wiki.times.clear()
     crawl.run("--delay=300", "--max-pages=5")
-    # The link to the notes is skipped too if it comes before their turn in the schedule.
-    assert wiki.visits() == {"Index"} and crawl.summary["skipped"]["unchanged"] in (20, 21)
+    assert wiki.visits() == {"Index"} and crawl.summary["ledger"]["done"] == 4
+    # The links to the index and to the notes are skipped too, if they come before those pages' turns.
+    assert 0 <= crawl.summary["skipped"]["unchanged"] - len(TITLES) <= 2
     assert min(later - earlier for earlier, later in pairwise(wiki.times[1:])) > 0.25
 
 
