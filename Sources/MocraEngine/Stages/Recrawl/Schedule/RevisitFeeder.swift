@@ -106,7 +106,7 @@ struct RevisitFeeder: Sendable {
         return count + (hasCarried ? try await queueCarried(isIdle: isIdle) : 0)
     }
 
-    /// The frontier orders its hosts without regard to their pages, so known ones may fall behind their share.
+    /// The frontier orders hosts without regard to their pages, so known ones may fall behind their share.
     private mutating func expediteHosts() {
         expediteAt = LoopInstant.now().advanced(byMs: Self.expediteMs)
         let hosts: [String] = schedule.update { state in
