@@ -367,9 +367,10 @@ integration_tests() { MOCRA_TEST_BINARY=$mocra run_tests "${1:-integration}" Int
 
 # each_suite RUNNER MARKERS [OPTION…]: gives each Python file with matching tests to `step` or `start_step`.
 # Each gets a process of its own, because some tests change their process's environment or network.
+# With $suite_path, only the files at that path count.
 each_suite() {
-    local found suites index name
-    if ! found=$(process_test --collect-only --verbosity=-2 -m "$2" "${@:3}" 2>&1); then
+    local found suites index name collect=(--collect-only --verbosity=-2 -m "$2" "${@:3}")
+    if ! found=$(process_test "${collect[@]}" ${suite_path:+"$suite_path"} 2>&1); then
         step "collection of \"$2\"" fail "$found"
         return
     fi
